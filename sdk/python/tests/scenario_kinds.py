@@ -3,6 +3,8 @@
 import asyncio
 import inspect
 import itertools
+import json
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
@@ -36,6 +38,20 @@ class Stage:
         self.counter = itertools.count(1)
         self.outside = []
         self.keys = set()
+        self.hooked = []
+
+    @contextmanager
+    def hook(self, info):
+        if info.type not in ("turn", "step"):
+            yield
+            return
+        at = len(self.hooked)
+        self.hooked.append(joined(info.type, info.actor, info.type == "step" and info.name, str(info.attempts)))
+        try:
+            yield
+        except Exception:
+            self.hooked[at] += " !"
+            raise
 
 
 def id_of(name):
@@ -59,6 +75,26 @@ def fail(error, condition=True):
         raise error
 
 
+def error_text(error):
+    detail = error.detail
+    return f"{detail.code} {json.dumps(detail.data, separators=(',', ':'))}: {error}" if detail else str(error)
+
+
+def reject(why, code=None, data=None):
+    raise posthorn.Reject(why, code=code, data=data)
+
+
+def not_yet(after=None, **detail):
+    is_plain = after is None and not detail.get("code")
+    return RuntimeError("not yet") if is_plain else posthorn.Retry("not yet", after=duration(after), **detail)
+
+
+def sender(owner):
+    return lambda to, script, delay=None: owner.with_options(delay=duration(delay)).send(
+        to, "start", {"script": script}
+    )
+
+
 def start(script):
     return posthorn.message(Box.start, script)
 
@@ -79,10 +115,10 @@ def turn_verbs(box, stage, is_fixed):
     return {
         "note": note,
         "reply": lambda: box.text,
-        "reject": lambda why: fail(posthorn.Reject(why)),
+        "reject": reject,
         "bug": lambda: fail(RuntimeError("a bug"), not is_fixed),
-        "failTimes": lambda times: fail(RuntimeError("not yet"), turn.attempts < times),
-        "send": lambda to, script: turn.send(to, "start", {"script": script}),
+        "failTimes": lambda times, after=None: fail(not_yet(after), turn.attempts < times),
+        "send": sender(turn),
         "ask": ask,
         "publish": lambda key: turn.publish("amq.topic", key, {}),
         "remind": lambda name, script, after, every=None: turn.remind(
@@ -141,8 +177,9 @@ async def attempt_step(stage, name, plan) -> str:
     attempt = posthorn.attempt()
     stage.outside.append(name)
     stage.keys.add(attempt.key)
-    fail(RuntimeError("not yet"), attempt.attempts < plan.get("failTimes", 0))
-    fail(posthorn.Reject("refused"), plan.get("rejects"))
+    detail = {"code": plan.get("code"), "data": plan.get("data")}
+    fail(not_yet(plan.get("retryAfter"), **detail), attempt.attempts < plan.get("failTimes", 0))
+    fail(posthorn.Reject("refused", **detail), plan.get("rejects"))
     if "takes" in plan:
         end = stage.node.now + duration(plan["takes"])
         try:
@@ -165,6 +202,7 @@ def text_of(operation, value):
 class Interpreter:
     def __init__(self, w, stage, is_fixed):
         self.w, self.stage, begun = w, stage, w.now()
+        self.heard, self.remove_handler = [], None
         self.steps = {
             "call": lambda to, script, within=None: w.with_options(timeout=duration(within)).call(
                 Box.start, id_of(to), script
@@ -197,12 +235,20 @@ class Interpreter:
             "count": lambda: w.run("count", lambda: next(stage.counter)),
             "version": lambda: str(w.version("change", 1)),
             "text": str,
-            "fail": lambda why: fail(posthorn.Reject(why)),
+            "fail": reject,
             "bug": lambda: fail(RuntimeError("a bug"), not is_fixed),
-            "send": lambda to, script: w.send(to, "start", {"script": script}),
+            "send": sender(w),
             "publish": lambda key: w.publish("amq.topic", key),
             "onFailure": lambda to, script: w.on_failure(Box.start, id_of(to), script),
             "continue": w.continue_as_new,
+            "detail": self.detail,
+            "onSignal": self.on_signal,
+            "offSignal": lambda: self.remove_handler(),
+            "heard": lambda: joined(*self.heard),
+            "condition": self.condition,
+            "detached": lambda name, script: self.detach(name, script) and None,
+            "awaitDetached": self.detach,
+            "log": lambda text: None if w.is_replaying else stage.outside.append(text),
         }
 
     async def run(self, operation):
@@ -223,6 +269,21 @@ class Interpreter:
             timeout=duration(plan.get("timeout")),
             undo=undo if plan.get("undo") else None,
         ).step(attempt_step, self.stage, name, plan)
+
+    def detach(self, name, script, within=None):
+        return self.w.with_options(detached=True, timeout=duration(within)).child(flow, id_of(name), script)
+
+    def on_signal(self):
+        self.remove_handler = self.w.on_signal(line, lambda value: self.heard.append(value.text))
+
+    async def condition(self, count, within=None):
+        return json.dumps(await self.w.condition(lambda: len(self.heard) >= count, timeout=duration(within)))
+
+    async def detail(self, operation):
+        try:
+            return await self.run(operation)
+        except posthorn.StepError as error:
+            return error_text(error)
 
     async def in_order(self, *operations):
         return joined(*[await self.run(one) for one in operations])

@@ -24,7 +24,7 @@ def with_bodies(value, convert):
     if not isinstance(value, dict):
         return value
     return {
-        name: convert(one) if name in ("body", "note", "progress", "stepResult") else with_bodies(one, convert)
+        name: convert(one) if name in ("body", "note", "progress", "reply", "stepResult") else with_bodies(one, convert)
         for name, one in value.items()
     }
 

@@ -3,6 +3,7 @@
 import asyncio
 import signal
 import subprocess
+import textwrap
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -83,6 +84,17 @@ def test_sigterm_lets_a_running_handler_finish(real_node, call):
         until(lambda: "'state': 'draining'" in str(real_node.http("/api/workers")))
         worker.stdin.close()
         assert (reply.result(), worker.wait(60)) == (1, 0)
+
+
+def test_the_programs_own_handler_of_sigterm_runs_after_the_drain(real_node, call):
+    own = "import os, signal; signal.signal(signal.SIGTERM, lambda number, _: os._exit(number))\n"
+    with real_node.spawn(own + textwrap.dedent(PROGRAM), KIND="beside") as worker:
+        reply = call("beside", "hold")
+        assert worker.stdout.readline() == "holding\n"
+        worker.terminate()
+        until(lambda: "'state': 'draining'" in str(real_node.http("/api/workers")))
+        worker.stdin.close()
+        assert (reply.result(), worker.wait(60)) == (1, signal.SIGTERM)
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGKILL, -signal.SIGKILL), (signal.SIGINT, 0)])

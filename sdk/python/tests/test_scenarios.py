@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import posthorn
-from scenario_kinds import Stage, Text, apply, duration, flow, id_of, kinds_of, line, shout
+from scenario_kinds import Stage, Text, apply, duration, error_text, flow, id_of, kinds_of, line, sender, shout
 
 TABLE = json.loads((Path(__file__).parents[3] / "tests/scenarios/scenarios.json").read_text("utf-8"))
 
@@ -26,7 +26,9 @@ def actions_of(stage):
         return run(to).with_options(key=key).update(shout, Text(text))
 
     def start(name, script, options):
-        client = node.with_options(reuse=options.get("reuse"), key=options.get("key"))
+        client = node.with_options(
+            reuse=options.get("reuse"), key=options.get("key"), delay=duration(options.get("delay"))
+        )
         if "update" in options:
             return client.update_with_start(flow, id_of(name), shout, Text(options["update"]), script)
         if "signal" in options:
@@ -46,7 +48,7 @@ def actions_of(stage):
 
     return {
         "ask": ask,
-        "send": lambda to, script: node.send(to, "start", {"script": script}),
+        "send": sender(node),
         "signal": lambda to, text: run(to).signal(line, Text(text)),
         "open": lambda to, script: begin(ask, to, script),
         "update": update,
@@ -77,20 +79,28 @@ def actions_of(stage):
         "stopWorker": node.stop_worker,
         "startWorker": node.start_worker,
         "outside": lambda: " ".join(stage.outside),
+        "hooks": lambda: stage.hooked,
         "keys": lambda: len(stage.keys),
     }
 
 
 def play(posthorn_node, steps):
     stage = Stage()
-    stage.node = posthorn_node(kinds_of(stage, "first"), release="first", seed=int(os.environ.get("SCENARIO_SEED", 1)))
+    stage.node = posthorn_node(
+        kinds_of(stage, "first"),
+        release="first",
+        seed=int(os.environ.get("SCENARIO_SEED", 1)),
+        hooks=[stage.hook],
+        timeout=None,
+        wait_max=3600,
+    )
     actions = actions_of(stage)
     for step in steps:
         expected = step.get("is")
         try:
             seen = apply(actions, step["do"])
         except (posthorn.ConflictError, posthorn.RejectedError, posthorn.NotFoundError) as error:
-            seen = {"error": "conflict" if error.code == "conflict" else str(error)}
+            seen = {"error": "conflict" if error.code == "conflict" else error_text(error)}
             if isinstance(expected, dict) and expected["error"] in seen["error"]:
                 continue
         assert json.dumps(seen) == json.dumps(expected), f"{step} gave {seen!r}"

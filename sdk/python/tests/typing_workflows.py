@@ -65,6 +65,15 @@ async def steps(w: posthorn.WorkflowContext) -> None:
     w.on_failure(mail, to="x")
     w.send(part, "1", n=1)
     w.send("part/1", wake)
+    w.with_options(delay=5).send(part, "1", n=1)
+    names: list[str] = []
+    w.on_signal(approve, names.append)()
+    w.on_signal(wake, lambda: names.clear())
+    assert_type(await w.condition(lambda: names, timeout=1), bool)
+
+
+async def approved(by: str) -> None:
+    pass
 
 
 async def mistakes(w: posthorn.WorkflowContext) -> None:
@@ -75,4 +84,5 @@ async def mistakes(w: posthorn.WorkflowContext) -> None:
     w.signal(change)  # type: ignore
     w.send("part/1", approve, 1)  # type: ignore
     w.on_update(change, charge)  # type: ignore
+    w.on_signal(approve, approved)  # type: ignore
     w.with_options(retries=1)  # type: ignore

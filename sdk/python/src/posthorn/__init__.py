@@ -12,6 +12,7 @@ from ._actors.maps import Map as Map
 from ._actors.turn import LATER as LATER
 from ._actors.turn import Envelope as Envelope
 from ._actors.turn import Turn as Turn
+from ._actors.turn import TurnSender as TurnSender
 from ._actors.turn import turn as turn
 from ._check.check_runs import check_runs as check_runs
 from ._check.report import DeployReport as DeployReport
@@ -46,6 +47,8 @@ from ._client.search import RunSummary as RunSummary
 from ._codec import JsonName as JsonName
 from ._codec.pydantic_bytes import Bytes as Bytes
 from ._duration import Duration as Duration
+from ._hooks import Hook as Hook
+from ._hooks import HookInfo as HookInfo
 from ._kind import Message as Message
 from ._kind import message as message
 from ._kind import named as named
@@ -66,6 +69,7 @@ from ._workflows.options import AttemptOptions as AttemptOptions
 from ._workflows.options import IdReuse as IdReuse
 from ._workflows.options import StepOptions as StepOptions
 from ._workflows.receiving import UpdateRequest as UpdateRequest
+from ._workflows.run_logger import ReplayFilter as ReplayFilter
 from ._workflows.step import Step as Step
 from ._workflows.steps import Steps as Steps
 from ._workflows.workflow import Workflow as Workflow
@@ -78,6 +82,7 @@ from .errors import ConflictError as ConflictError
 from .errors import DecodeError as DecodeError
 from .errors import DroppedError as DroppedError
 from .errors import EncodeError as EncodeError
+from .errors import ErrorDetail as ErrorDetail
 from .errors import ForbiddenError as ForbiddenError
 from .errors import InvalidError as InvalidError
 from .errors import NotFoundError as NotFoundError
@@ -86,6 +91,7 @@ from .errors import PosthornError as PosthornError
 from .errors import RefusedError as RefusedError
 from .errors import Reject as Reject
 from .errors import RejectedError as RejectedError
+from .errors import Retry as Retry
 from .errors import StepError as StepError
 from .errors import StepRejectedError as StepRejectedError
 from .errors import StepTimeoutError as StepTimeoutError

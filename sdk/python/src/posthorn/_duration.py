@@ -9,6 +9,7 @@ Duration: TypeAlias = timedelta | float
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)
 _SECONDS_MAX = timedelta(days=36_500).total_seconds()
+_DELAY_SECONDS_MAX = timedelta(days=3650).total_seconds()
 
 
 def seconds(duration: Duration) -> float:
@@ -36,6 +37,19 @@ def time_limit(duration: None) -> None: ...
 def time_limit(duration: Duration | None) -> int | None:
     """Converts a timeout. The result is at least 1, because 0 means "no limit" to the node."""
     return None if duration is None else max(milliseconds(duration), 1)
+
+
+def time_left(duration: Duration) -> int:
+    """Converts a wait. A negative one has already passed, and gives 0."""
+    count = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return 0 if isinstance(count, int | float) and count < 0 else milliseconds(duration)
+
+
+def delay_of(duration: Duration | None) -> int | None:
+    """Converts the delay of a send or a start. Returns `None` if there is none."""
+    if duration is not None and seconds(duration) > _DELAY_SECONDS_MAX:
+        raise ValueError(f"invalid delay {duration!r}: it must be from 0 to 10 years")
+    return milliseconds(duration) or None
 
 
 def date_of(instant: datetime) -> int:

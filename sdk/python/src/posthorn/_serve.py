@@ -3,12 +3,14 @@
 import asyncio
 import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Self, Unpack, cast
 
 from ._check.checked_program import CHECK_VARIABLE, check_instead_of_serving
+from ._hooks import workflow_hooks
 from ._wire.settings import ConnectionOptions
 from ._wire.socket_transport import SocketTransport
 from ._worker.dispatcher import Dispatcher
@@ -67,6 +69,7 @@ class Worker:
         """
         if os.environ.get(CHECK_VARIABLE):
             service = self._dispatcher.service
+            workflow_hooks.set(self._dispatcher.settings.hooks)
             await check_instead_of_serving(
                 service.name, service.kinds.values(), self._connection, self._dispatcher.settings.strict
             )
@@ -101,6 +104,8 @@ class Worker:
 def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]) -> None:
     """Runs a `Worker` until SIGTERM or SIGINT, and returns when it has drained. A second signal ends the process.
 
+    If the program has its own handler for that signal, `serve` calls it after the drain.
+
     Args:
         service: The name of the service.
         kinds: Its actors, workflows and activities.
@@ -115,17 +120,23 @@ def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]
     """
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("serve() blocks: in an asyncio program, use 'async with posthorn.Worker(...)'")
-    asyncio.run(_serve(Worker(service, kinds, **options)))
+    for number in asyncio.run(_serve(Worker(service, kinds, **options))):
+        # The program's handler may end the process, or close what the steps use.
+        if callable(handler := signal.getsignal(number)) and handler is not signal.default_int_handler:
+            handler(number, sys._getframe())
 
 
-async def _serve(worker: Worker) -> None:
-    with _on_first_signal(worker._dispatcher.begin_closing), suppress(ClosedError):
+async def _serve(worker: Worker) -> list[int]:
+    """Returns the signal that has stopped the worker, if there was one."""
+    with _on_first_signal(worker._dispatcher.begin_closing) as received, suppress(ClosedError):
         await worker.start()
         await worker.wait_closed()
+    return received
 
 
 @contextmanager
-def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
+def _on_first_signal(callback: Callable[[], None]) -> Iterator[list[int]]:
+    received: list[int] = []
     loop = asyncio.get_running_loop()
     numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
     previous = {number: signal.getsignal(number) or signal.SIG_DFL for number in numbers}
@@ -134,7 +145,8 @@ def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
         while previous:
             signal.signal(*previous.popitem())
 
-    def on_signal(*_: object) -> None:
+    def on_signal(first: int, _frame: object) -> None:
+        received.append(first)
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
         loop.call_soon_threadsafe(callback)
@@ -151,4 +163,4 @@ def _on_first_signal(callback: Callable[[], None]) -> Iterator[None]:
                 loop.add_signal_handler(number, lambda: None)
                 stack.callback(loop.remove_signal_handler, number)
             signal.signal(number, on_signal)
-        yield
+        yield received

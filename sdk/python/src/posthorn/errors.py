@@ -1,21 +1,73 @@
 """The exceptions of this package."""
 
+from dataclasses import dataclass
 from typing import Any, ClassVar
+
+from ._duration import Duration, time_left
+
+
+@dataclass(frozen=True)
+class ErrorDetail:
+    """The code and the data that a handler has given its error. A receiver gets the data as plain JSON values."""
+
+    code: str
+    data: Any = None
 
 
 class PosthornError(Exception):
-    """The base class of all exceptions of this package."""
+    """The base class of all exceptions of this package.
+
+    Attributes:
+        code: The category of the error, which its class determines.
+        detail: The handler's own code and data, if it has given any.
+    """
 
     code: ClassVar[str] = "failed"
+    detail: ErrorDetail | None = None
+
+
+def detail_of(code: str | None, data: object) -> ErrorDetail | None:
+    """Checks nothing, because an exception here would replace the user's. The encoder reports a mistake."""
+    return None if code is None and data is None else ErrorDetail("" if code is None else code, data)
 
 
 class Reject(PosthornError):
     """Raise this to end a turn, a step or a run without retries. The caller gets the reason.
 
     A rejected step is not undone, unless an earlier attempt of it may have started.
+
+    Args:
+        code: 1 to 64 letters, digits, `_`, `.`, `:` or `-`. The caller gets it in the `detail` of its error.
+        data: A value of up to 2,048 bytes in JSON. It needs a code.
     """
 
     code = "rejected"
+
+    def __init__(self, *args: object, code: str | None = None, data: object = None) -> None:
+        super().__init__(*args)
+        if detail := detail_of(code, data):
+            self.detail = detail
+
+
+class Retry(PosthornError):
+    """Raise this to fail one attempt of a turn, a step or an activity. It counts like any other failure.
+
+    Args:
+        after: The delay before the next attempt, in place of the back-off.
+        code: As in `Reject`. The caller gets that of the last attempt.
+        data: As in `Reject`.
+    """
+
+    after: Duration | None = None
+
+    def __init__(
+        self, *args: object, after: Duration | None = None, code: str | None = None, data: object = None
+    ) -> None:
+        super().__init__(*args)
+        if after is not None:
+            time_left(after)
+        self.after = after
+        self.detail = detail_of(code, data)
 
 
 class AbortedError(PosthornError):
@@ -54,7 +106,7 @@ class StepError(PosthornError):
         self.step = step
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (str(self), self.step)
+        return type(self), (str(self), self.step), vars(self)
 
 
 class StepRejectedError(StepError):

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import decimal
 from collections.abc import Callable
+from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from .._hooks import Hooked, HookInfo
+from .._reasons import reason_of
 from .._scope import running
-from .._source_lines import describe_error
 from .._wire.items import Bodies, Item, body_at
+from .._worker.failed_attempts import failed_attempt
 from .._worker.task import Task
 from ..errors import Reject, TooLargeError
 from .answer import handler_of_ask
@@ -23,7 +27,10 @@ if TYPE_CHECKING:
 
 
 class ActorTask:
-    """Consecutive `def` handlers run in one visit to a thread. Each result leaves as soon as it exists."""
+    """Consecutive `def` handlers run in one visit to a thread. Each result leaves as soon as it exists.
+
+    Each turn has a copy of the task's context variables. The last one uses the task's own, which saves the copy.
+    """
 
     def __init__(self, kind: ActorKind, task: Task) -> None:
         item = task.item
@@ -45,7 +52,12 @@ class ActorTask:
             elif task.item["do"] not in ("turns", "query"):
                 raise LookupError(f"an actor cannot run a task '{task.item['do']}'")
             while method := self._next_method():
-                await (self._await_turn(method) if method.awaits else task.in_thread(self._block_for_turns))
+                if not method.awaits:
+                    await task.in_thread(self._block_for_turns)
+                elif self._is_last:
+                    await self._await_turn(method)
+                else:
+                    await asyncio.create_task(self._await_turn(method))
         except Exception as error:
             self._send(*self._failure(error))
 
@@ -54,6 +66,10 @@ class ActorTask:
             self._block_for_turns()
         finally:
             self._task.host.threads.post(self._task.end)
+
+    @property
+    def _is_last(self) -> bool:
+        return self._at == len(self._messages) - 1
 
     def _next_method(self) -> Method | None:
         if self._is_over or self._task.is_aborted:
@@ -67,21 +83,32 @@ class ActorTask:
 
     def _block_for_turns(self) -> None:
         while (method := self._next_method()) and not method.awaits:
-            turn = self._open(method)
-            try:
-                state, call = self._prepare(method)
-                outcome = self._success(method, turn, state, call())
-            except BaseException as error:
-                outcome = self._failure(error, method)
-            finally:
-                turn.is_open = False
-            self._task.host.threads.post(self._send, *outcome)
+            if self._is_last:
+                self._block_for_turn(method)
+            else:
+                copy_context().run(self._block_for_turn, method)
+
+    def _block_for_turn(self, method: Method) -> None:
+        turn = self._open(method)
+        try:
+            state, call = self._prepare(method)
+            if info := self._hook_info(method):
+                with Hooked(self._task.host.settings.hooks, info):
+                    result = call()
+            else:
+                result = call()
+            outcome = self._success(method, turn, state, result)
+        except BaseException as error:
+            outcome = self._failure(error, method)
+        finally:
+            turn.is_open = False
+        self._task.host.threads.post(self._send, *outcome)
 
     async def _await_turn(self, method: Method) -> None:
         turn = self._open(method)
         try:
             state, call = self._prepare(method)
-            outcome = self._success(method, turn, state, await self._task.call(call))
+            outcome = self._success(method, turn, state, await self._task.call(call, self._hook_info(method)))
         except Exception as error:
             outcome = self._failure(error, method)
         finally:
@@ -107,6 +134,19 @@ class ActorTask:
         args, kwargs = method.arguments(message, body_at(self._task.item, message.get("body")))
         state = self._kind.state.parse(self._state, self._version)
         return state, partial(method.function, state, *args, **kwargs)
+
+    def _hook_info(self, method: Method) -> HookInfo | None:
+        if not self._task.host.settings.hooks:
+            return None
+        item, message = self._task.item, self._messages[self._at]
+        return HookInfo(
+            "query" if method.role == "query" else "turn",
+            item["actor"],
+            handler_of_ask(message["answers"]) if "answers" in message else message["type"],
+            message.get("attempts", 0),
+            message.get("traceparent"),
+            body_at(item, message.get("body")),
+        )
 
     def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
         turn.is_open = False
@@ -135,13 +175,13 @@ class ActorTask:
 
     def _failure(self, error: BaseException, method: Method | None = None) -> tuple[Item, bool]:
         if isinstance(error, Reject):
-            return self._advance({"verdict": "rejected", "reason": str(error)}, False)
+            return self._advance({"verdict": "rejected", "reason": reason_of(error)}, False)
         return self._advance(self._report(self._at, error, method), True)
 
     def _report(self, at: int, error: BaseException, method: Method | None) -> Item:
         if not self._task.is_aborted:
             self._task.log(f"'{self._messages[at]['type'] if self._messages else 'index'}' failed", error)
-        return {"at": at, "verdict": "failed", "reason": describe_error(error, method and method.function)}
+        return {"at": at, **failed_attempt(self._task, error, method and method.function)}
 
     def _advance(self, fields: Item, ends_task: bool) -> tuple[Item, bool]:
         fields["at"] = self._at

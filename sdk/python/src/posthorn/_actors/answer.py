@@ -5,8 +5,9 @@ from typing import Generic, TypeVar, cast
 from urllib.parse import quote, unquote
 
 from .._codec import ANY, Codec
+from .._reasons import error_from
 from .._wire.items import Item
-from ..errors import CallTimeoutError, DecodeError, PosthornError, RejectedError
+from ..errors import CallTimeoutError, DecodeError, ErrorDetail, PosthornError, RejectedError
 
 T = TypeVar("T")
 
@@ -24,6 +25,11 @@ class Answer(Generic[T]):
     id: str
     value: T | None = None
     error: PosthornError | None = None
+
+    @property
+    def detail(self) -> ErrorDetail | None:
+        """The code and data of the error, if the receiver has given any."""
+        return self.error.detail if self.error else None
 
     def result(self) -> T:
         """Returns the reply, or raises the error."""
@@ -47,7 +53,7 @@ def answer_of(message: Item, body: bytes | None, codec: Codec[T]) -> Answer[T]:
         if type == "posthorn.due":
             return Answer(id, error=CallTimeoutError("no reply came in time"))
         if type == "posthorn.error":
-            return Answer(id, error=RejectedError(ANY.decode(body, "error")))
+            return Answer(id, error=error_from(RejectedError, ANY.decode(body, "error")))
         return Answer(id, codec.decode(None if type == "posthorn.done" else body, "reply"))
     except DecodeError as error:
         return Answer(id, error=error)

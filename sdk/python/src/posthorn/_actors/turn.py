@@ -9,12 +9,14 @@ from typing import Any, Concatenate, Final, ParamSpec, TypeVar, overload
 
 from .._arguments import check_integer, check_string
 from .._codec import ANY
-from .._duration import Duration, date_of, datetime_of, milliseconds, time_limit
+from .._duration import Duration, date_of, datetime_of, delay_of, milliseconds, time_limit
 from .._kind import Message, message_json, publication
-from .._wire.items import body_at
+from .._reasons import encode_reason
+from .._wire.items import RELEASE_0_5, body_at, lacks_feature
 from .._workflows.activity import Activity
 from .._workflows.messages import Signal
 from .._workflows.steps import message_entry
+from ..errors import RefusedError, detail_of
 from .answer import ask_id
 from .recorder import Recorder, current_recorder
 
@@ -44,14 +46,48 @@ class Envelope:
     body: bytes
 
 
-class Turn:
+class TurnSender:
+    """Sends messages from a turn with the same options."""
+
+    def __init__(self, recorder: Recorder, delay: int | None) -> None:
+        self._recorder = recorder
+        self._delay = delay
+
+    @overload
+    def send(self, activity: Activity[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None: ...
+    @overload
+    def send(
+        self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
+    ) -> None: ...
+    @overload
+    def send(self, run: str, signal: Signal[None], /) -> None: ...
+    @overload
+    def send(self, run: str, signal: Signal[T], value: T, /) -> None: ...
+    @overload
+    def send(self, to: str, type: str, message: object = None, /) -> None: ...
+    def send(self, target: object, /, *args: Any, **kwargs: Any) -> None:
+        """Sends a message to an actor, an activity or a queue, or starts or signals a run.
+
+        Example:
+            turn.send(Stock.add, "lamp", count=1)
+            turn.send(order, "7", sku="lamp")
+            turn.send("order/7", approve, Approval(by="anna"))
+            turn.send("audit", "sold", {"sku": "lamp"})
+        """
+        entry, _ = message_entry("send", target, args, kwargs)
+        if self._delay and RELEASE_0_5 not in self._recorder.task.host.features:
+            raise RefusedError(f"a send cannot have a delay, because {lacks_feature(RELEASE_0_5)}")
+        self._recorder.record("send", entry.body, to=entry.name, type=entry.type, delay=self._delay)
+
+
+class Turn(TurnSender):
     """One call of a handler. Its state and effects are committed together when it returns, and discarded if it raises.
 
     The methods copy their arguments. They raise `RuntimeError` in a query, and after the turn has ended.
     """
 
     def __init__(self, recorder: Recorder) -> None:
-        self._recorder = recorder
+        super().__init__(recorder, None)
         self._item = recorder.task.item
 
     @property
@@ -93,29 +129,13 @@ class Turn:
             body=body_at(self._item, message.get("body")) or b"",
         )
 
-    @overload
-    def send(self, activity: Activity[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None: ...
-    @overload
-    def send(
-        self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
-    ) -> None: ...
-    @overload
-    def send(self, run: str, signal: Signal[None], /) -> None: ...
-    @overload
-    def send(self, run: str, signal: Signal[T], value: T, /) -> None: ...
-    @overload
-    def send(self, to: str, type: str, message: object = None, /) -> None: ...
-    def send(self, target: object, /, *args: Any, **kwargs: Any) -> None:
-        """Sends a message to an actor, an activity or a queue, or starts or signals a run.
+    def with_options(self, *, delay: Duration | None = None) -> TurnSender:
+        """Returns an object whose `send` delivers its message after this delay. The wait is durable.
 
         Example:
-            turn.send(Stock.add, "lamp", count=1)
-            turn.send(order, "7", sku="lamp")
-            turn.send("order/7", approve, Approval(by="anna"))
-            turn.send("audit", "sold", {"sku": "lamp"})
+            turn.with_options(delay=timedelta(hours=1)).send(Stock.add, "lamp", count=1)
         """
-        entry, _ = message_entry("send", target, args, kwargs)
-        self._recorder.record("send", entry.body, to=entry.name, type=entry.type)
+        return TurnSender(self._recorder, delay_of(delay))
 
     def ask(self, message: Message, id: str, /, *, timeout: Duration, on_reply: Callable[..., object]) -> str:
         """Sends a request to the actor `id`, and returns the id of the request. Its outcome is a later turn.
@@ -156,10 +176,10 @@ class Turn:
         if check_string(caller, "the caller"):
             self._recorder.record("reply", ANY.encode_result(value, "reply"), caller=caller)
 
-    def reply_error(self, caller: str, reason: str) -> None:
-        """Fails the call of a deferred caller."""
+    def reply_error(self, caller: str, reason: str, *, code: str | None = None, data: object = None) -> None:
+        """Fails the call of a deferred caller. `code` and `data` are as in `Reject`."""
         if check_string(caller, "the caller"):
-            self._recorder.record("reply", caller=caller, error=str(reason))
+            self._recorder.record("reply", caller=caller, error=encode_reason(str(reason), detail_of(code, data)))
 
     def remind(
         self,

@@ -27,7 +27,6 @@ from .targets import (
     kind_name,
     resolve,
     run_target,
-    start_message,
 )
 
 P = ParamSpec("P")
@@ -165,8 +164,10 @@ class AsyncClient:
     ) -> R:
         """Is like `signal_with_start`, but returns the reply to an update. The run stays if its code refuses that."""
         message = self._requests.encode(Update.checked(update).message, value)
-        body = await self._request_start(
-            run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs), message
+        if self._requests.options.get("delay") is not None:
+            raise TypeError("the option 'delay' does not apply to update_with_start, which waits for the run's code")
+        body = await self._requests.start(
+            run_target(workflow, id).name, self._requests.encode(input_of, workflow, args, kwargs), message
         )
         return update.decode_reply(body)
 
@@ -223,14 +224,10 @@ class AsyncClient:
         await self._requests.channel.close()
 
     async def _start(self, run: Target, input: Message, signal: Message | None = None) -> AsyncRun[Any]:
-        reply = ANY.decode(await self._request_start(run, input, signal), "reply")
-        # The key, the timeout and the policy belong to the start, and not to the later calls of its handle.
+        reply = ANY.decode(await self._requests.start(run.name, input, signal), "reply")
+        # The key, the timeout, the delay and the policy belong to the start, and not to the later calls of its handle.
         requests = Requests(self._requests.channel, traceparent=self._requests.options.get("traceparent"))
         return AsyncRun(requests, run, reply["started"])
-
-    async def _request_start(self, run: Target, input: Message, signal: Message | None) -> bytes | None:
-        message = start_message(input, self._requests.options.get("reuse"), signal)
-        return await self._requests.with_options(reuse=None).request(run.name, message, "change")
 
 
 class ChannelClient(AsyncClient):

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from .._environment import Environment
-from .._wire.items import CONTROLS, DEADLINES, FEATURES, Item, check_size
+from .._wire.items import CONTROLS, DEADLINES, FEATURES, RELEASE_0_5, Item, check_size, lacks_feature
 from .._wire.transport import Transport
 from ..errors import CallTimeoutError, ClosedError, DroppedError, OverloadedError, PosthornError, RefusedError
 from .deduplication import Deduplication
@@ -41,6 +41,7 @@ class Call:
     nature: Nature = "query"
     timeout: float = math.inf
     deadline: float = math.inf
+    is_delayed: bool = False
     reply: Reply | None = field(init=False, default=None)
     """It is None once the caller has stopped waiting."""
     id: int = field(init=False, default=0)
@@ -157,7 +158,7 @@ class Calls:
         try:
             if math.isfinite(call.begin_by):
                 call.item["deadline"] = max(math.ceil(call.begin_by - self._environment.now()), 0)
-            _check_features(call.item, self._welcome)
+            _check_features(call, self._welcome)
             check_size(call.body, self._welcome["bodyMax"], "the message")
             self._transport.send({"t": "call", "id": call.id, "within": self._within(call), **call.item})
             call.is_sent = True
@@ -225,8 +226,10 @@ def _dropped_error(call: Call) -> PosthornError:
     return DroppedError(f"{text}, so it was dropped and not handled")
 
 
-def _check_features(call: Item, welcome: Item) -> None:
-    needs_controls = call["do"] == "control" or call.get("type") in ("posthorn.start", "posthorn.reset")
-    for feature, is_needed in ((CONTROLS, needs_controls), (DEADLINES, "deadline" in call)):
+def _check_features(call: Call, welcome: Item) -> None:
+    item = call.item
+    needs_controls = item["do"] == "control" or item.get("type") in ("posthorn.start", "posthorn.reset")
+    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, call.is_delayed)
+    for feature, is_needed in needs:
         if is_needed and feature not in welcome.get("features", ()):
-            raise RefusedError(f"the node lacks the feature '{feature}': upgrade posthornd")
+            raise RefusedError(lacks_feature(feature))

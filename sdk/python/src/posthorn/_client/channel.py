@@ -6,6 +6,7 @@ import os
 from abc import ABC, abstractmethod
 
 from .._environment import REAL_ENVIRONMENT
+from .._hooks import Hook
 from .._strict import Strictness
 from .._wire.items import Item
 from .calls import Call, Calls, closed_error
@@ -17,6 +18,7 @@ class Channel(ABC):
 
     environment = REAL_ENVIRONMENT
     strictness: Strictness | None
+    hooks: tuple[Hook, ...]
     timeout: float
     """The default timeout of a call."""
     deadline = math.inf
@@ -41,6 +43,7 @@ class LoopChannel(Channel):
 
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
+        self.hooks = settings.hooks
         self.timeout = settings.timeout
         self.deadline = settings.deadline
         self._settings = settings

@@ -2,11 +2,13 @@
 
 import asyncio
 import math
+from collections.abc import Sequence
 from typing import Any, TypedDict, cast
 
 from .._arguments import check_integer, check_options, check_string
-from .._duration import Duration, time_limit
+from .._duration import Duration, delay_of, time_limit
 from .._environment import REAL_ENVIRONMENT
+from .._hooks import Hook, check_hooks
 from .._strict import own_strictness
 from .._wire.settings import ConnectionOptions
 from .._wire.socket_transport import SocketTransport
@@ -24,6 +26,7 @@ class ClientOptions(ConnectionOptions, total=False):
         deadline: The default deadline of each `call` that gets a turn of an actor. Default: none.
         open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
         open_bytes_max: The same for the total size of their messages. Default: 64 MiB.
+        hooks: They surround each call to an actor, a run, a queue or an exchange. The first is the outermost.
     """
 
     strict: bool
@@ -31,6 +34,7 @@ class ClientOptions(ConnectionOptions, total=False):
     deadline: Duration | None
     open_calls_max: int
     open_bytes_max: int
+    hooks: Sequence[Hook]
 
 
 class CallOptions(TypedDict, total=False):
@@ -43,6 +47,7 @@ class CallOptions(TypedDict, total=False):
         key: An idempotency key. For 24 hours, the actor answers repetitions with its first reply.
         traceparent: The W3C trace context that the turn continues.
         reuse: Applies to a start whose id already has a run. Default: the policy of the workflow.
+        delay: A send or a signal arrives after this time. After a start, the run's code begins after it.
     """
 
     timeout: Duration | None
@@ -50,6 +55,7 @@ class CallOptions(TypedDict, total=False):
     key: str | None
     traceparent: str | None
     reuse: IdReuse | None
+    delay: Duration | None
 
 
 def timeout_of(duration: Duration | None) -> float:
@@ -60,6 +66,7 @@ def check_call_options(options: CallOptions) -> None:
     check_options(options, CallOptions.__annotations__, "a call")
     timeout_of(options.get("timeout"))
     timeout_of(options.get("deadline"))
+    delay_of(options.get("delay"))
     check_reuse(options.get("reuse"))
     for name in ("key", "traceparent"):
         if (value := options.get(name)) is not None and not check_string(value, f"'{name}'"):
@@ -73,6 +80,7 @@ class ClientSettings:
         check_options(options, ClientOptions.__annotations__, "a client")
         rest: dict[str, Any] = {"connect_timeout": 10, **options}
         self.strictness = own_strictness(rest.pop("strict", None))
+        self.hooks = check_hooks(rest.pop("hooks", ()))
         self.timeout = timeout_of(rest.pop("timeout", 60))
         self.deadline = timeout_of(rest.pop("deadline", None))
         self._limits = CallLimits(

@@ -6,13 +6,17 @@ from typing import Any, TypeVar, Unpack
 
 from .. import errors
 from .._codec import ANY
+from .._duration import delay_of
+from .._hooks import Hooked, HookInfo
 from .._kind import Message
+from .._reasons import error_from
 from .._scope import current_scope
 from .._strict import strictness
 from .._wire.items import Item, body_at, without_none
 from .calls import Call, Nature
 from .channel import Channel
 from .options import CallOptions, check_call_options, timeout_of
+from .targets import start_message
 
 T = TypeVar("T")
 
@@ -54,18 +58,22 @@ class Requests:
 
     async def request(self, to: str, message: Message, nature: Nature, *, takes_deadline: bool = False) -> bytes | None:
         """Returns the body of the actor's reply."""
-        reply = await self._deliver("request", to, message, nature, takes_deadline)
-        match reply.get("type"):
-            case "posthorn.done":
-                return None
-            case "posthorn.error":
-                raise errors.RejectedError(json_of(reply))
-            case "posthorn.conflict":
-                raise errors.ConflictError("the idempotency key was already used for another message")
-        return body_at(reply, reply.get("body"))
+        item = self._item("request", to, message, nature)
+        deadline = self._deadline() if takes_deadline else math.inf
+        if math.isfinite(deadline):
+            item |= {"deadline": deadline, "defaultDeadline": "deadline" not in self.options}
+        return _body_of(await self.make(item, nature, deadline))
+
+    async def start(self, run: str, input: Message, signal: Message | None) -> bytes | None:
+        """Returns the body of the reply to `posthorn.start`, whose own body contains the policy and the delay."""
+        delay = delay_of(self.options.get("delay"))
+        item = self._item("request", run, start_message(input, self.options.get("reuse"), delay, signal), "change")
+        return _body_of(await self.with_options(reuse=None, delay=None).make(item, "change", is_delayed=bool(delay)))
 
     async def send(self, to: str, message: Message, nature: Nature) -> None:
-        await self._deliver("send", to, message, nature)
+        item = self._item("send", to, message, nature)
+        item["delay"] = delay_of(self.options.get("delay"))
+        await self.make(item, nature, is_delayed=bool(item["delay"]))
 
     async def control(self, op: str, nature: Nature, /, **arguments: object) -> Any:
         """Runs an operation on schedules, limits, searches or jobs."""
@@ -79,7 +87,7 @@ class Requests:
             after = page["next"]
         return entries
 
-    async def make(self, item: Item, nature: Nature, deadline: float = math.inf) -> Item:
+    async def make(self, item: Item, nature: Nature, deadline: float = math.inf, is_delayed: bool = False) -> Item:
         scope = current_scope()
         if scope and scope.of in _ADVICE and (scope.of, nature) != ("turn", "query"):
             raise RuntimeError(_ADVICE[scope.of])
@@ -88,28 +96,45 @@ class Requests:
         if scope:
             # The calls of handlers end a backlog, so they pass a memory alarm.
             item["fromWorker"] = True
-        reply = await self.channel.make(Call(item, nature, self.timeout, deadline))
-        if "error" in reply:
-            raise _ERRORS.get(reply["error"], errors.PosthornError)(reply.get("text"))
-        return reply
+        call = Call(item, nature, self.timeout, deadline, is_delayed)
+        if not self.channel.hooks or item["do"] not in ("request", "send", "publish"):
+            return _checked(item, await self.channel.make(call))
+        receiver, name = item.get("to") or item.get("exchange", ""), item.get("type") or item.get("routingKey", "")
+        info = HookInfo("call", receiver, name, 0, item["traceparent"], call.body)
+        with Hooked(self.channel.hooks, info):
+            check_call_options({"traceparent": info.traceparent})
+            item["traceparent"] = info.traceparent
+            return _checked(item, await self.channel.make(call))
 
-    async def _deliver(
-        self, verb: str, to: str, message: Message, nature: Nature, takes_deadline: bool = False
-    ) -> Item:
+    def _item(self, verb: str, to: str, message: Message, nature: Nature) -> Item:
         item: Item = {"do": verb, "to": to, "type": message.type, "body": 0, "b": [message.body]}
         if nature != "query":
             item["key"] = self.options.get("key")
-        if not takes_deadline:
-            return await self.make(item, nature)
-        deadline = timeout_of(self.options["deadline"]) if "deadline" in self.options else self.channel.deadline
-        if math.isfinite(deadline):
-            item |= {"deadline": deadline, "defaultDeadline": "deadline" not in self.options}
-        return await self.make(item, nature, deadline)
+        return item
+
+    def _deadline(self) -> float:
+        return timeout_of(self.options["deadline"]) if "deadline" in self.options else self.channel.deadline
 
     def _refuse_unused(self, used: Container[str]) -> None:
-        for name in ("deadline", "key", "reuse"):
+        for name in ("deadline", "delay", "key", "reuse"):
             if name not in used and self.options.get(name) is not None:
                 raise TypeError(f"the option '{name}' does not apply to this call")
+
+
+def _checked(call: Item, reply: Item) -> Item:
+    if "error" in reply:
+        raise _ERRORS.get(reply["error"], errors.PosthornError)(reply.get("text"))
+    if call["do"] == "request":
+        match reply.get("type"):
+            case "posthorn.error":
+                raise error_from(errors.RejectedError, json_of(reply))
+            case "posthorn.conflict":
+                raise errors.ConflictError("the idempotency key was already used for another message")
+    return reply
+
+
+def _body_of(reply: Item) -> bytes | None:
+    return None if reply.get("type") == "posthorn.done" else body_at(reply, reply.get("body"))
 
 
 def object_of(fields: dict[str, Any]) -> bytes:

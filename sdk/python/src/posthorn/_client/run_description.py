@@ -54,6 +54,7 @@ class RunDescription:
         next: The value of `after` for the next page of steps.
         unknown_outcomes: The steps that may have had an effect without a result. These include a failed or cancelled
             step with a lost attempt whose end is not confirmed.
+        begins_at: When the code of a delayed run begins. It is `None` once the code has begun.
     """
 
     name: str
@@ -79,6 +80,7 @@ class RunDescription:
     late_successes: list[StepDescription]
     queued_signals: int
     unread_signals: list[RecordedValue]
+    begins_at: datetime | None = None
 
 
 @dataclass(frozen=True)

@@ -50,11 +50,13 @@ def input_of(workflow: AnyWorkflow, args: Sequence[Any], kwargs: Mapping[str, An
     return _untyped("start", args, kwargs) if isinstance(workflow, str) else handler_of(workflow).message(args, kwargs)
 
 
-def start_message(input: Message, reuse: IdReuse | None, signal: Message | None) -> Message:
+def start_message(input: Message, reuse: IdReuse | None, delay: int | None, signal: Message | None) -> Message:
     # The parts are already JSON, and may be large.
     fields = [b'"input":' + input.body]
     if reuse:
         fields.append(b'"reuse":' + dump_json(reuse))
+    if delay:
+        fields.append(b'"delay":%d' % delay)
     if signal:
         fields.append(b'"signal":{"type":%b,"body":%b}' % (dump_json(signal.type), signal.body))
     return Message("posthorn.start", b"{%b}" % b",".join(fields))

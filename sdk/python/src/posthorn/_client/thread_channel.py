@@ -14,6 +14,7 @@ from contextlib import suppress
 from .._wire.items import Item
 from .calls import Call, closed_error
 from .channel import Channel
+from .greenlets import hide_loop_from_other_greenlets
 from .options import ClientSettings
 
 
@@ -29,6 +30,7 @@ class _ConnectionThread(threading.Thread):
         self.calls = settings.new_calls(self._loop)
 
     def run(self) -> None:
+        hide_loop_from_other_greenlets()
         with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
             runner.run(self._serve())
 
@@ -49,6 +51,7 @@ class _ConnectionThread(threading.Thread):
 class ThreadChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
+        self.hooks = settings.hooks
         self.timeout = settings.timeout
         self.deadline = settings.deadline
         self._settings = settings

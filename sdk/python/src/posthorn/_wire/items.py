@@ -14,7 +14,13 @@ CONTROLS = "workflow-controls"
 DEADLINES = "deadlines"
 ACTIVITIES = "activities"
 WARNINGS = "warnings"
+RELEASE_0_5 = "release-0.5"
+"""Covers delays, detached children and `retryAfter`."""
 FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
+
+
+def lacks_feature(feature: str) -> str:
+    return f"the node lacks the feature '{feature}': upgrade posthornd"
 
 
 def body_at(item: Item, index: int | None) -> bytes | None:

@@ -2,13 +2,14 @@
 
 import asyncio
 import decimal
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar, cast
 
 from .._codec import dump_json
 from .._environment import REAL_ENVIRONMENT, Environment
+from .._hooks import workflow_hooks
 from .._kind import Kind
 from .._source_lines import describe_error
 from .._strict import Strictness, WarningLog, strictness
@@ -129,7 +130,7 @@ class Dispatcher:
 
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
-        self._session = _Session(self, self._threads, welcome["bodyMax"], WARNINGS in welcome.get("features", ()))
+        self._session = _Session(self, self._threads, welcome["bodyMax"], welcome.get("features", ()))
         self._send_warnings()
         self.hang_policy.silence = self._session.silence
         self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
@@ -154,6 +155,8 @@ class Dispatcher:
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
             strictness.set(self._strictness[kind.name])
+            if self.settings.hooks:
+                workflow_hooks.set(self.settings.hooks)
             if "lost" in task.item and (result := await self._result_of_lost_attempt(task)):
                 self.sent_results.add(task.item["grant"], result)
                 task.result(result)
@@ -197,16 +200,16 @@ class Dispatcher:
 class _Session:
     """The tasks of one connection. A grant counts only there, so a task that outlives it sends nothing."""
 
-    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int, takes_warnings: bool) -> None:
+    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int, features: Container[str]) -> None:
         self.body_max = body_max
         self.environment = worker.environment
+        self.features = features
         self.hang_policy = worker.hang_policy
         self.settings = worker.settings
         self.silence = worker.transport.silence
         self.threads = threads
         self.tasks: dict[str, Task] = {}
         self._worker = worker
-        self._takes_warnings = takes_warnings
         self._warning_count = 0
         self._is_open = True
         self._emptied = asyncio.Event()
@@ -227,7 +230,7 @@ class _Session:
 
     def send_warnings(self, warnings: list[tuple[str, str]]) -> None:
         """Sends those that this connection has not carried yet."""
-        if self._takes_warnings:
+        if WARNINGS in self.features:
             for kind, text in warnings[self._warning_count :]:
                 self.send({"t": "warning", "kind": kind, "text": text})
             self._warning_count = len(warnings)

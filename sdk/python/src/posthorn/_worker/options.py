@@ -1,10 +1,12 @@
 """The options of a worker, and their defaults."""
 
 import os
+from collections.abc import Sequence
 from typing import TypedDict
 
 from .._arguments import check_integer, check_options, check_switch
 from .._duration import Duration, seconds
+from .._hooks import Hook, check_hooks
 from .._strict import is_strict
 
 _CREDIT_TASKS = 128
@@ -29,6 +31,7 @@ class WorkerOptions(TypedDict, total=False):
         drain_timeout: How long a stopping worker waits for running handlers before it aborts them. Default: 25 s.
         exit_on_hang: The process exits with status 70 if workflow code hangs and cannot be interrupted.
             Default: true, unless `POSTHORN_EXIT_ON_HANG` is 0.
+        hooks: They surround each turn, query, step and activity, and the code of each run. The first is the outermost.
     """
 
     strict: bool
@@ -43,6 +46,7 @@ class WorkerOptions(TypedDict, total=False):
     check_replay: bool
     drain_timeout: Duration
     exit_on_hang: bool
+    hooks: Sequence[Hook]
 
 
 class WorkerSettings:
@@ -59,6 +63,7 @@ class WorkerSettings:
         self.check_replay = options.get("check_replay", os.environ.get("POSTHORN_DEV") == "1")
         self.drain_seconds = seconds(options.get("drain_timeout", 25))
         self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
+        self.hooks = check_hooks(options.get("hooks", ()))
         self.strict = is_strict(options.get("strict"))
 
 

@@ -5,10 +5,11 @@ import inspect
 import itertools
 import logging
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Container, Coroutine
 from typing import Any, Protocol, TypeVar
 
 from .._environment import Environment
+from .._hooks import Hooked, HookInfo
 from .._wire.items import Item
 from .._wire.silence import Silence
 from ..errors import AbortedError, PosthornError
@@ -31,6 +32,7 @@ class TaskHost(Protocol):
 
     body_max: int
     environment: Environment
+    features: Container[str]
     hang_policy: HangPolicy
     settings: WorkerSettings
     silence: Silence
@@ -77,13 +79,27 @@ class Task:
     def log(self, text: str, error: BaseException | None = None) -> None:
         logger.error("%s: %s", self.item["actor"], text, exc_info=error)
 
-    async def call(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
-        """Runs the user's function to its end: an `async def` on the event loop, and any other in a thread."""
-        if inspect.iscoroutinefunction(function):
-            result = function(*args, **kwargs)
-        else:
-            result = await self.in_thread(lambda: function(*args, **kwargs))
-        return await self.until_aborted(result) if inspect.isawaitable(result) else result
+    async def call(self, function: Callable[[], Any], info: HookInfo | None) -> Any:
+        """Runs the user's function to its end: an `async def` on the event loop, and any other in a thread.
+
+        `info` is `None` if the worker has no hooks.
+        """
+        is_async = inspect.iscoroutinefunction(function)
+        if info is None:
+            result = function() if is_async else await self.in_thread(function)
+            return await self.until_aborted(result) if inspect.isawaitable(result) else result
+        if not is_async:
+            return await self.in_thread(lambda: self.call_in_hooks(function, info, self.until_aborted))
+        with Hooked(self.host.settings.hooks, info):
+            return await self.until_aborted(function())
+
+    def call_in_hooks(
+        self, function: Callable[[], Any], info: HookInfo, finish: Callable[[Any], Coroutine[Any, Any, Any]]
+    ) -> Any:
+        """Call it in a handler's thread. If the function returns an awaitable, the hooks last until `finish` ends."""
+        with Hooked(self.host.settings.hooks, info):
+            result = function()
+            return self.host.threads.wait(finish(result)) if inspect.isawaitable(result) else result
 
     def in_thread(self, function: Callable[[], T]) -> asyncio.Future[T]:
         """Runs a function in the pool of this task's lane, with the caller's context variables."""

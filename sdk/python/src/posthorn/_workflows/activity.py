@@ -7,6 +7,7 @@ from typing import Any, Generic, ParamSpec, Protocol, TypedDict, TypeVar, Unpack
 
 from .._duration import Duration
 from .._kind import manifest_options
+from .._reasons import reason_of
 from .._scope import current_scope
 from .._wire.items import body_at
 from .._worker.task import Task
@@ -68,9 +69,10 @@ class Activity(FunctionKind, Generic[P, R_co]):
         try:
             args, kwargs = self.signature.decode(body_at(item, item.get("body")), "message", item.get("contentType"))
         except (DecodeError, Reject) as error:
-            task.result({"verdict": "rejected", "reason": str(error)})
+            task.result({"verdict": "rejected", "reason": reason_of(error)})
         else:
-            await run_attempt(task, Call(self._function, Arguments(args, kwargs), self.signature.result), "the call")
+            call = Call(self.name, self._function, Arguments(args, kwargs), self.signature.result)
+            await run_attempt(task, call, "the call")
 
 
 class _Decorator(Protocol):

@@ -5,15 +5,19 @@ from __future__ import annotations
 import asyncio
 import inspect
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._codec import ANY, Codec
+from .._hooks import Hooked, HookInfo
+from .._reasons import reason_of
 from .._scope import current_scope, running
-from .._source_lines import describe_error, line_of_function, with_line
+from .._source_lines import line_of_function, with_line
 from .._strict import Strictness, strictness
 from .._wire.items import Bodies, Item, body_at
+from .._worker.failed_attempts import failed_attempt
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import AbortedError, PosthornError, Reject, TooLargeError
@@ -31,6 +35,7 @@ _CAUSE_SIZE_MAX = 1000
 
 @dataclass(frozen=True, slots=True)
 class Call:
+    name: str
     function: Callable[..., Any]
     arguments: Arguments
     result: Codec[Any] | None
@@ -122,18 +127,19 @@ class Attempt:
         is_async = inspect.iscoroutinefunction(self._call.function)
         self._heartbeats.send_until(self._start_or_abort.locked)
         while not task.is_aborted:
-            value = self._start() if is_async else await self._start_in_thread()
+            value = await (self._run_on_loop() if is_async else self._start_in_thread())
             if value is not _NOT_STARTED:
                 break
             if not task.is_aborted:
                 # The connection is about to read its input, or to end.
                 await asyncio.sleep(_POLL_SECONDS)
-        if not inspect.isawaitable(value):
-            return value
+        return await self._finish(value) if not is_async and inspect.isawaitable(value) else value
+
+    async def _finish(self, value: Awaitable[Any]) -> Any:
         try:
-            return await task.until_aborted(value)
+            return await self._task.until_aborted(value)
         finally:
-            self._has_noticed_abort |= task.is_aborted
+            self._has_noticed_abort |= self._task.is_aborted
 
     def _start_in_thread(self) -> asyncio.Future[Any]:
         # The task keeps the callback, so a reference to `self` would be a cycle.
@@ -146,13 +152,39 @@ class Attempt:
         self._task.on_abort(leave_queue)
         return ended
 
+    async def _run_on_loop(self) -> Any:
+        if not (function := self._claim()):
+            return _NOT_STARTED
+        if not (hooks := self._task.host.settings.hooks):
+            return await self._finish(function())
+        with Hooked(hooks, self._hook_info()):
+            return await self._finish(function())
+
     def _start(self) -> Any:
+        if not (function := self._claim()):
+            return _NOT_STARTED
+        task = self._task
+        return task.call_in_hooks(function, self._hook_info(), self._finish) if task.host.settings.hooks else function()
+
+    def _claim(self) -> Callable[[], Any] | None:
+        """Returns the function with its arguments, or `None` if it must not start now."""
         # The process may have been paused while the attempt waited, so this check is in the function's own thread.
         task = self._task
         if task.is_aborted or not task.host.silence.allows_start or not self._start_or_abort.acquire(blocking=False):
-            return _NOT_STARTED
+            return None
         arguments = self._call.arguments.for_attempt()
-        return self._call.function(*arguments.args, **arguments.kwargs)
+        return partial(self._call.function, *arguments.args, **arguments.kwargs)
+
+    def _hook_info(self) -> HookInfo:
+        item = self._task.item
+        return HookInfo(
+            "step" if item["do"] == "step" else "activity",
+            item["actor"],
+            self._call.name,
+            self.attempts,
+            self.traceparent,
+            body_at(item, item.get("body")),
+        )
 
     def _undone(self) -> Codec[Any]:
         if self._call.undone is None:
@@ -194,11 +226,11 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         task.log(f"the run has stopped: {error}")
         result = {"verdict": "stopped", "reason": str(error), "started": True}
     except Reject as error:
-        result = {"verdict": "rejected", "reason": str(error) or "rejected"}
+        result = {"verdict": "rejected", "reason": reason_of(error, str(error) or "rejected")}
     except Exception as error:
         if not task.is_aborted:
             task.log(f"{what} failed", error)
-        result = {"verdict": "failed", "reason": describe_error(error, None if task.is_aborted else call.function)}
+        result = failed_attempt(task, error, None if task.is_aborted else call.function)
     finally:
         running.reset(token)
         heartbeats.close()

@@ -5,18 +5,18 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Awaitable, Callable
-from datetime import datetime, timedelta
+from datetime import datetime
 from functools import cached_property, partial
-from typing import Any, Concatenate, NoReturn, ParamSpec, TypeVar, overload
+from typing import Any, NoReturn, TypeVar, overload
 from uuid import UUID
 
 from .._arguments import check_integer, check_string
 from .._codec import ANY, Codec, result_codec
-from .._duration import Duration, date_of, datetime_of, milliseconds, time_limit
+from .._duration import Duration, date_of, datetime_of, time_left, time_limit
 from .._kind import message_json, publication
-from .activity import Activity
 from .added_fields import earlier_digests_of_message
 from .clean_up import CancelHandler, CleanUp
+from .conditions import Condition
 from .dropped_waits import refuse_if_dropped
 from .execution import Ending
 from .history import Entry
@@ -27,10 +27,10 @@ from .notes import Subject
 from .readers import Reader
 from .receiving import Receive, UpdateRequest, answer_all
 from .run_logger import RunLogger
+from .signal_handlers import SignalHandler
 from .step import Race, Sleep, Step, Wait
-from .steps import Steps, check_arguments, message_entry
+from .steps import Steps, check_arguments
 
-P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 
@@ -53,6 +53,11 @@ class WorkflowContext(Steps):
         """The run's name, `kind/id`."""
         return self._execution.name
 
+    @property
+    def is_replaying(self) -> bool:
+        """Whether the code repeats what it has done before. Use it only for logs and metrics, never for steps."""
+        return self._execution.is_replaying
+
     @cached_property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
         """Writes to the logger `posthorn.workflow` with the run's name, and is silent during a replay."""
@@ -72,6 +77,36 @@ class WorkflowContext(Steps):
         """
         refuse_if_dropped(self._execution, "signal")
         return Receive(self._execution, Signal.checked(signal), time_limit(timeout))
+
+    @overload
+    def on_signal(self, signal: Signal[None], handler: Callable[[], None], /) -> Callable[[], None]: ...
+    @overload
+    def on_signal(self, signal: Signal[T], handler: Callable[[T], None], /) -> Callable[[], None]: ...
+    def on_signal(self, signal: Signal[Any], handler: Callable[..., None], /) -> Callable[[], None]:
+        """Calls the handler for each such signal in order, also for those that came earlier.
+
+        The handler is workflow code that cannot wait. It fails the run by raising `Reject`.
+
+        Returns:
+            A function that removes the handler.
+        """
+        check_arguments(handler, "the handler", *([] if Signal.checked(signal).type is None else [None]))
+        return SignalHandler(self._execution, signal, handler).remove
+
+    def condition(self, predicate: Callable[[], object], /, *, timeout: Duration | None = None) -> Step[bool]:
+        """Waits until the predicate holds. It is evaluated whenever the code waits, and may only read variables.
+
+        Returns:
+            False if the predicate does not hold at the timeout, and otherwise true.
+
+        Example:
+            w.on_signal(approve, approvals.append)
+            is_approved = await w.condition(lambda: len(approvals) >= 2, timeout=timedelta(days=7))
+        """
+        if not callable(predicate):
+            raise TypeError(f"`w.condition` needs a function, such as `lambda: is_paid`, but got {predicate!r}")
+        refuse_if_dropped(self._execution, "condition")
+        return Condition(self._execution, predicate, None if timeout is None else time_left(timeout))
 
     @overload
     def update(self, update: Update[T, R], /) -> Step[UpdateRequest[T, R]]: ...
@@ -109,10 +144,8 @@ class WorkflowContext(Steps):
 
     def sleep(self, duration: Duration, /) -> Step[None]:
         """Waits durably, without holding a worker. A negative duration ends the wait at once."""
-        count = duration.total_seconds() if isinstance(duration, timedelta) else duration
-        is_past = isinstance(count, int | float) and count < 0
         refuse_if_dropped(self._execution, "sleep")
-        return Sleep(self._execution, Entry(kind="sleep", within=0 if is_past else milliseconds(duration)))
+        return Sleep(self._execution, Entry(kind="sleep", within=time_left(duration)))
 
     def sleep_until(self, instant: datetime, /) -> Step[None]:
         """Waits durably until a datetime that has a time zone. A past one ends the wait at once."""
@@ -134,22 +167,6 @@ class WorkflowContext(Steps):
             raise TypeError("`w.any` needs one or more steps: use asyncio.wait for tasks and other futures")
         refuse_if_dropped(self._execution, "any")
         return Race(self._execution, waits)
-
-    @overload
-    def send(self, activity: Activity[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None: ...
-    @overload
-    def send(
-        self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
-    ) -> None: ...
-    @overload
-    def send(self, run: str, signal: Signal[None], /) -> None: ...
-    @overload
-    def send(self, run: str, signal: Signal[T], value: T, /) -> None: ...
-    @overload
-    def send(self, to: str, type: str, message: object = None, /) -> None: ...
-    def send(self, target: Any, /, *args: Any, **kwargs: Any) -> None:
-        """Sends a message once, starts an independent run, or signals the run `kind/id`. It does not wait."""
-        self._execution.start(message_entry("send", target, args, kwargs)[0])
 
     def publish(self, exchange: str, routing_key: str, message: object = None, *, type: str = "message") -> None:
         """Publishes JSON to an exchange once."""

@@ -7,16 +7,17 @@ import decimal
 import time
 import weakref
 from collections.abc import Awaitable, Callable
-from contextvars import Context
+from contextvars import Context, copy_context
 from dataclasses import dataclass
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Literal, Self
 
 from .._environment import Environment
+from .._hooks import Hooked, HookInfo, workflow_hooks
 from .._scope import running
 from .._source_lines import describe_error, line_of_function, with_line
 from .._strict import Strictness, current_strictness, strictness
-from .._wire.items import check_size
+from .._wire.items import RELEASE_0_5, check_size, lacks_feature
 from .._worker.hang_policy import HangPolicy
 from .._worker.task import logger
 from ..errors import TooLargeError
@@ -60,7 +61,7 @@ class Misuse(RuntimeError):
 class Execution:
     """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it.
 
-    It takes its strictness and the program's decimal context from the context of its caller.
+    Its code gets a copy of its caller's context variables. They include the strictness and the hooks.
     """
 
     # Python is slow with more than 30 attributes in a dictionary.
@@ -84,6 +85,7 @@ class Execution:
         "is_cleaning_up",
         "is_event_new",
         "is_in_order",
+        "is_in_predicate",
         "is_making_value",
         "is_strict",
         "late_values",
@@ -91,13 +93,16 @@ class Execution:
         "may_log",
         "misuse",
         "name",
+        "node_is_old",
         "notes",
         "now",
         "progress",
         "revisions",
+        "signal_handlers",
         "steps_without_replay",
         "strictness",
         "task_at",
+        "traceparent",
         "unawaited",
         "versions",
         "workflow",
@@ -105,7 +110,6 @@ class Execution:
 
     of = "workflow"
     is_open = True
-    traceparent = None
     reports_doubts = False
 
     def __init__(
@@ -136,6 +140,10 @@ class Execution:
         self.event_at = 0
         self.task_at = 0
         """The date at which the node has sent the current task."""
+        self.traceparent: str | None = None
+        self.node_is_old = False
+        """The node of the current task would ignore a delay, and cancel a detached child."""
+        self.signal_handlers: dict[str, object] = {}
         self.is_in_order = False
         """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
         self.is_event_new = False
@@ -156,8 +164,11 @@ class Execution:
         self.has_code_ended = False
         self.is_cleaning_up = False
         self.is_making_value = False
+        self.is_in_predicate = False
         self._holders = 0
-        self._context = Context()
+        self._context = copy_context()
+        # Only its history may give a run another decimal context than the default one.
+        self._context.run(decimal.setcontext, decimal.Context())
         self._context.run(running.set, self)
         service = current_strictness()
         self.is_strict = service.is_strict
@@ -186,6 +197,7 @@ class Execution:
             self.functions.clear()
             hang = self.hang
             self._context.run(self.loop.close)
+            self.signal_handlers.clear()
             if self.hang is not hang:
                 logger.error("%s: a `finally` block was interrupted as the run left memory: %s", self.name, self.hang)
             # Without these cycles, the garbage collector has little work with runs that have ended.
@@ -200,6 +212,11 @@ class Execution:
     def present(self) -> int:
         """A new deadline counts from this date. After an outage, it is later than the time of the code."""
         return max(self.task_at, self.event_at)
+
+    @property
+    def is_replaying(self) -> bool:
+        """Is false outside of the workflow's code, as in a step."""
+        return self.loop.is_running() and (not self.may_log or self.cursor.is_replaying)
 
     @property
     def stop_reason(self) -> str | None:
@@ -284,6 +301,8 @@ class Execution:
             raise Misuse(self.misuse)
         if self.is_making_value:
             self.stop_here("the function of `w.run` uses `w`")
+        elif self.is_in_predicate:
+            self.stop_here("the predicate of `w.condition` uses `w`: it may only read variables")
         return self.ending is None
 
     def start(self, start: Entry) -> Entry | None:
@@ -301,14 +320,21 @@ class Execution:
                 start.revision = self.revisions.get(start.revised_name) or None
             if self.cursor.is_replaying and self.cursor.has_next(start):
                 self.compare_digests(start, self.history[self.cursor.matched])
-            elif start.body:
-                check_size(start.body, self.body_max, "the value")
+            else:
+                self._check_new(start)
             return None if self.ending else self.cursor.start(start)
         except (Mismatch, TooLargeError) as error:
             self.stop_here(str(error))
             return None
         finally:
             start.earlier_digests = None
+
+    def _check_new(self, start: Entry) -> None:
+        if start.body:
+            check_size(start.body, self.body_max, "the value")
+        if self.node_is_old and (start.delay or start.detached):
+            option = "delay" if start.delay else "detached"
+            self.stop_here(f"its code uses the option '{option}', but {lacks_feature(RELEASE_0_5)}")
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
         if recorded.digest == start.digest or not (recorded.digest and start.digest):
@@ -352,6 +378,8 @@ class Execution:
         while self.cursor.open:
             self.functions.pop(self.cursor.open.popitem()[0], None)
         self.unawaited.forget()
+        self.signal_handlers.clear()
+        self.loop.conditions.clear()
         self.loop.create_task(self._run_code(code))
 
     def finish(self, ending: Ending) -> None:
@@ -359,6 +387,15 @@ class Execution:
         if self.ending is None:
             self.ending = ending
             self.has_code_ended = True
+
+    def end_with(self, error: BaseException) -> None:
+        """Fails the run after an exception of its code, or stops it if that is a bug."""
+        if self.ending is None:
+            self.has_code_ended = True
+            if reason := failure_reason(error):
+                self.finish(Ending("failed", reason=reason))
+            else:
+                self.stop_at(error)
 
     def stop(self, reason: str) -> None:
         self.ending = self.ending or Ending("stopped", reason=reason)
@@ -394,7 +431,14 @@ class Execution:
             self.stop(f"its code raised an exception after step {self.cursor.step_count}: {described}")
 
     def stop_if_stalled(self) -> None:
-        if self._first_awaited() is None:
+        if self._first_awaited() is not None:
+            return
+        if self.loop.conditions:
+            self.stop_here(
+                "its code waits for a condition that nothing can change, because no step is open: "
+                "add a `timeout`, or a handler with `w.on_signal` or `w.on_update`"
+            )
+        else:
             self.stop_here("its code waits for something that is not a step, and no step is open that could wake it")
 
     def _first_awaited(self) -> str | None:
@@ -455,18 +499,22 @@ class Execution:
         # Clean-up code may wake the abandoned code. The end of that code does not count.
         is_clean_up = self.is_cleaning_up
         try:
-            body = await code()
+            if hooks := workflow_hooks.get():
+                with Hooked(hooks, self._hook_info()):
+                    body = await code()
+            else:
+                body = await code()
             if is_clean_up == self.is_cleaning_up:
                 self.finish(Ending("done", body and check_size(body, self.body_max, "the result")))
         except BaseException as error:
             if self.loop.is_closed() or isinstance(error, KeyboardInterrupt):
                 raise
-            if is_clean_up == self.is_cleaning_up and self.ending is None:
-                self.has_code_ended = True
-                if reason := failure_reason(error):
-                    self.finish(Ending("failed", reason=reason))
-                else:
-                    self.stop_at(error)
+            if is_clean_up == self.is_cleaning_up:
+                self.end_with(error)
+
+    def _hook_info(self) -> HookInfo:
+        body = self.history[0].body
+        return HookInfo("workflow", self.name, self.workflow.name, 0, self.traceparent, body, lambda: self.is_replaying)
 
     def _record_version(self, change: str, newest: int) -> int:
         start = Entry(kind="version", name=change, body=b"%d" % newest)

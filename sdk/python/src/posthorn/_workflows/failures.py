@@ -1,5 +1,6 @@
 """Tells the exceptions that fail a run from bugs, which stop it."""
 
+from .._reasons import reason_of
 from ..errors import Reject, StepError
 
 _FAILURES = (Reject, StepError, TimeoutError)
@@ -13,8 +14,8 @@ def decisive_error(error: BaseException) -> BaseException:
 
 
 def failure_reason(error: BaseException) -> str | None:
-    """Returns `None` for a bug."""
+    """Returns the reason with the error's code and data, or `None` for a bug."""
     error = decisive_error(error)
     if not isinstance(error, _FAILURES):
         return None
-    return str(error) or ("a timeout has expired" if isinstance(error, TimeoutError) else "rejected")
+    return reason_of(error, str(error) or ("a timeout has expired" if isinstance(error, TimeoutError) else "rejected"))

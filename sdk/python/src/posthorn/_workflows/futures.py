@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Generator, Iterator
+from contextvars import Context
 from typing import Any, TypeVar
 
 from .._source_lines import is_user_file
@@ -80,6 +81,8 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
     number = 0
     step: object = None
     """The step that was passed to `create_task` in place of a coroutine."""
+    variables: Context
+    """The task's context. Python 3.11 has no `get_context`."""
 
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)

@@ -27,6 +27,8 @@ class Entry:
     policy: dict[str, Any] | None = None
     undoes: int | None = None
     reuse: str | None = None
+    delay: int | None = None
+    detached: bool | None = None
     answers: int | None = None
     at: int | None = None
     end: str | None = None

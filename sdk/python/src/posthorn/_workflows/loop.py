@@ -58,8 +58,10 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         """The tasks that have not ended, the oldest first."""
         self.failed: list[asyncio.Future[Any]] = []
         """The tasks, futures and steps that have got an exception since the code last waited."""
+        self.conditions: dict[int, Callable[[], bool]] = {}
+        """Each evaluates a waiting condition, and returns true if that has ended it. The oldest is first."""
         self.last_task_number = 0
-        self._numbers = itertools.count(1)
+        self.numbers = itertools.count(1)
         self._ready: deque[asyncio.Handle] = deque()
         # The callbacks of hidden futures run first, so that other code runs as if these futures did not exist.
         self._urgent: list[asyncio.Handle] = []
@@ -86,14 +88,19 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
                 del self.tasks[task]
             while self.tasks:
                 self._enter_and_watch(self._unwind_tasks)
-            for held in (self._ready, self._urgent, self._started_early, self.failed):
+            for held in (self._ready, self._urgent, self._started_early, self.failed, self.conditions):
                 held.clear()
 
     def _run_callbacks(self, first: Callable[[], object]) -> None:
         execution = self.execution
         first()
         for _ in range(CALLBACKS_MAX):
-            if execution.ending or execution.hang or not (self._urgent or self._ready):
+            if execution.ending or execution.hang:
+                return
+            if not (self._urgent or self._ready):
+                # The code of one condition runs before the next is evaluated, since it may take what both wait for.
+                if self.conditions and any(release() for release in list(self.conditions.values())):
+                    continue
                 return
             handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
             if not handle.cancelled():
@@ -105,7 +112,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def _unwind_tasks(self) -> None:
         while self.tasks:
-            _unwind(self.tasks.popitem()[0].get_coro())
+            _unwind(self.tasks.popitem()[0])
 
     def _enter_and_watch(self, function: Callable[[], None]) -> None:
         hooks = sys.get_asyncgen_hooks()
@@ -157,7 +164,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
     def create_future(self) -> asyncio.Future[Any]:
         caller = sys._getframe(1)
         future: WorkflowFuture[Any] = (_HiddenFuture if is_for_wait_for(caller) else WorkflowFuture)(loop=self)
-        future.numbers = self._numbers
+        future.numbers = self.numbers
         if wait := frame_of_wait(caller):
             warn_if_wait_is_unordered(wait)
             if self.execution.is_in_order:
@@ -169,7 +176,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
             raise TypeError("workflow code cannot start a task eagerly")
         caller = sys._getframe(1)
         if is_for_wait_for(caller) and not self.execution.ending:
-            task = self._keep(_HiddenTask(coro, loop=self))
+            task = self._keep(self._new_task(_HiddenTask, coro))
             self._urgent.append(self._ready.pop())
             return task
         if not self._started_early:
@@ -179,8 +186,8 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
     def _start(self, work: Any, **options: Any) -> WorkflowTask:
         is_step = asyncio.isfuture(work)
         cls = SignalTask if isinstance(work, Observed) else WorkflowTask
-        task = cls(_result_of(work) if is_step else work, loop=self, **options)
-        task.number = self.last_task_number = next(self._numbers)
+        task = self._new_task(cls, _result_of(work) if is_step else work, **options)
+        task.number = self.last_task_number = next(self.numbers)
         if is_step:
             task.step = work
             if isinstance(work, Observed) and work.holder is None:
@@ -188,6 +195,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
             # A task that is cancelled before its first line has not awaited the step yet.
             task.add_done_callback(lambda _: work.cancel())
         return self._keep(task)
+
+    def _new_task(
+        self, cls: type[WorkflowTask], code: Any, context: Context | None = None, **options: Any
+    ) -> WorkflowTask:
+        context = copy_context() if context is None else context
+        task = cls(code, loop=self, context=context, **options)
+        task.variables = context
+        return task
 
     def _keep(self, task: WorkflowTask) -> WorkflowTask:
         self.tasks[task] = None
@@ -206,7 +221,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def get_debug(self) -> bool:
         # `gather` does not use `create_future`. This call is all that the loop sees of its future's construction.
-        number_if_gather(sys._getframe(1), self._numbers)
+        number_if_gather(sys._getframe(1), self.numbers)
         return False
 
     def get_task_factory(self) -> None:
@@ -250,13 +265,12 @@ def _ignore(_: object) -> None:
     pass
 
 
-def _unwind(code: object) -> None:
+def _unwind(task: WorkflowTask) -> None:
     # `close` would fail at the first `await` in a `finally` block.
-    throw = cast("Coroutine[Any, Any, Any]", code).throw
-    context = copy_context()
+    throw = cast("Coroutine[Any, Any, Any]", task.get_coro()).throw
     try:
         for _ in range(_THROWS_MAX):
-            context.run(throw, Abandoned())
+            task.variables.run(throw, Abandoned())
     except KeyboardInterrupt:
         raise
     except BaseException as error:

@@ -54,6 +54,8 @@ class StepOptions(AttemptOptions, total=False):
             the step may have started.
         undo_options: The options of an undo function, which does not inherit those of its step.
         reuse: Applies if the id of a child already has a run. Default: the policy of its workflow.
+        detached: A child then outlives this run, and need not be awaited.
+        delay: The message of a `send` arrives after this time, even if the run has ended.
     """
 
     name: str | None
@@ -61,6 +63,8 @@ class StepOptions(AttemptOptions, total=False):
     undo: Callable[[], object] | Message | None
     undo_options: AttemptOptions | None
     reuse: IdReuse | None
+    detached: bool | None
+    delay: Duration | None
 
 
 _LIMIT_SIZE_MAX = 200

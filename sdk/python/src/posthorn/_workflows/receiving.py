@@ -7,9 +7,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from .._reasons import encode_reason, reason_of
 from .._source_lines import with_line
 from .._worker.task import REASON_SIZE_MAX
-from ..errors import DecodeError, Reject
+from ..errors import DecodeError, Reject, detail_of
 from .added_fields import earlier_digests_of_message
 from .execution import Execution
 from .failures import failure_reason
@@ -26,6 +27,7 @@ from .step import Wait
 T = TypeVar("T")
 R = TypeVar("R")
 
+_REFUSED = "the update was refused"
 # The words of a refusal may change.
 _REFUSAL_DIGEST = digest_of_text("refused")
 
@@ -48,9 +50,12 @@ class UpdateRequest(Generic[T, R]):
         """Answers the caller."""
         self._answer(self._update.reply_codec.encode_result(value, "reply"), None, value)
 
-    def refuse(self, reason: str) -> None:
-        """Raises a `RejectedError` in the caller. The run goes on."""
-        self._answer(None, (str(reason) or "the update was refused")[:REASON_SIZE_MAX])
+    def refuse(self, reason: str, *, code: str | None = None, data: object = None) -> None:
+        """Raises a `RejectedError` in the caller. The run goes on. `code` and `data` are as in `Reject`."""
+        self._refuse(encode_reason(str(reason) or _REFUSED, detail_of(code, data)))
+
+    def _refuse(self, encoded: str) -> None:
+        self._answer(None, (encoded or _REFUSED)[:REASON_SIZE_MAX])
 
     def _answer(self, body: bytes | None, reason: str | None, value: object = None) -> None:
         name = self._update.name
@@ -64,12 +69,15 @@ class UpdateRequest(Generic[T, R]):
 
 
 class Receive(Observed, Wait):
+    is_of_handler = False
+
     def __init__(self, execution: Execution, message: RunMessage[Any], within: int | None = None) -> None:
         kind, name = message.kind, message.name
         if name not in execution.workflow.accepted[f"{kind}s"]:
             raise TypeError(
                 f"the workflow does not accept the {kind} '{name}': define it before serve(), or list it in '{kind}s'"
             )
+        self._stop_if_handled(execution, message)
         super().__init__(execution, Entry(kind=kind, name=name, within=within))
         self._message = message
         self._has_timeout = within is not None
@@ -85,6 +93,17 @@ class Receive(Observed, Wait):
             self.set_result(False if self._is_flag else None)
         else:
             self._outlast_timeout()
+
+    def restart(self) -> None:
+        self._stop_if_handled(self.execution, self._message)
+        super().restart()
+
+    def _stop_if_handled(self, execution: Execution, message: RunMessage[Any]) -> None:
+        if message.kind == "signal" and message.name in execution.signal_handlers and not self.is_of_handler:
+            execution.stop_here(
+                f"its code waits for the signal '{message.name}', which has a handler: "
+                "remove the handler first, or let it store the signal and use `w.condition`"
+            )
 
     def _outlast_timeout(self) -> None:
         """An earlier release has recorded the timeout. This code would take `None` or `False` for the message."""
@@ -109,7 +128,7 @@ class Receive(Observed, Wait):
         except (DecodeError, Reject) as error:
             # A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
             if isinstance(message, Update):
-                UpdateRequest(execution, message, event.step, None).refuse(str(error))
+                UpdateRequest(execution, message, event.step, None)._refuse(reason_of(error))
             else:
                 RunLogger(execution).warning("skipped a signal '%s': %s", message.name, error)
             self.restart()
@@ -133,6 +152,6 @@ async def answer_all(first: Receive, update: Update[Any, Any], handler: Callable
             if not (reason := failure_reason(error)):
                 execution.stop_at(error)
                 raise
-            request.refuse(reason)
+            request._refuse(reason)
         step = Receive(execution, update)
         step.line = first.line

@@ -2,12 +2,30 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from typing import Any
 
 from .execution import Execution
+from .loop import WorkflowLoop
 
 _logger = logging.getLogger("posthorn.workflow")
+
+
+class ReplayFilter(logging.Filter):
+    """Drops the records that workflow code repeats in a replay. On a handler, it covers all loggers.
+
+    Example:
+        logging.getLogger().handlers[0].addFilter(posthorn.ReplayFilter())
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        loop = asyncio._get_running_loop()
+        # The worker warns only once, and may find a mistake only in a replay.
+        return not (isinstance(loop, WorkflowLoop) and loop.execution.is_replaying) or record.name == "posthorn.worker"
 
 
 class RunLogger(logging.LoggerAdapter[logging.Logger]):
@@ -18,9 +36,7 @@ class RunLogger(logging.LoggerAdapter[logging.Logger]):
         self._execution = execution
 
     def isEnabledFor(self, level: int) -> bool:
-        execution = self._execution
-        is_replayed = execution.loop.is_running() and (not execution.may_log or execution.cursor.is_replaying)
-        return not is_replayed and super().isEnabledFor(level)
+        return not self._execution.is_replaying and super().isEnabledFor(level)
 
     def log(self, level: int, msg: object, *args: object, **kwargs: Any) -> None:
         if self.isEnabledFor(level):

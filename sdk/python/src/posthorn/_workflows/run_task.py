@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from .._source_lines import describe_error
-from .._wire.items import Bodies, Item, without_none
+from .._wire.items import RELEASE_0_5, Bodies, Item, without_none
 from .._worker.task import Task
 from ..errors import TooLargeError
 from .cache import ExecutionCache
@@ -21,6 +21,7 @@ def new_execution(workflow: Workflow[..., Any], task: Task, history: list[Entry]
     host = task.host
     execution = Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
     execution.task_at = task.item["now"]
+    execution.traceparent = task.item.get("traceparent")
     return execution
 
 
@@ -36,6 +37,7 @@ async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
         return
     with execution:
         execution.task_at = item["now"]
+        execution.node_is_old = RELEASE_0_5 not in task.host.features
         known = await _run_code(task, execution)
         if known is None:
             task.miss()
@@ -59,6 +61,7 @@ def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
         return
     known = len(execution.history) + 1
     execution.may_log = True
+    execution.node_is_old = RELEASE_0_5 not in task.host.features
     execution.deliver(event)
     execution.stop_if_stalled()
     _report(task, execution, known, event)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 from .._codec import Codec
+from .._reasons import error_from
 from ..errors import DecodeError, Reject, StepError, StepRejectedError, StepTimeoutError
 from .execution import TIMED_KINDS, Execution
 from .history import Entry
@@ -139,8 +140,10 @@ class Wait(Step[Any]):
 
     def fail(self, event: Entry) -> None:
         error = StepTimeoutError if event.end == "timed_out" else StepRejectedError if event.rejected else StepError
-        self.set_exception(error(event.reason or f"{self.start.step_in_words()} has failed", self.start.name or ""))
-        self.execution.loop.failed.append(self)
+        reason = event.reason or f"{self.start.step_in_words()} has failed"
+        self.set_exception(error_from(error, reason, self.start.name or ""))
+        if not self.start.detached:
+            self.execution.loop.failed.append(self)
 
     def read(self, event: Entry, reader: Reader) -> Any:
         subject = Subject(event, reader, self.start, self.line)
@@ -178,7 +181,8 @@ class Request(Wait):
         super().__init__(execution, start)
         self._codec = codec
         self.line = calling_line()
-        execution.unawaited.steps[start.step] = self
+        if not start.detached:
+            execution.unawaited.steps[start.step] = self
 
     def result(self) -> Any:
         self.mark_used()

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack, 
 
 from .._arguments import check_options, check_string
 from .._codec import ANY, Codec, result_codec
-from .._duration import time_limit
+from .._duration import delay_of, time_limit
 from .._kind import Message, handler_of, name_of, untyped_message
 from .._wire.items import without_none
 from .activity import Activity
@@ -21,7 +21,7 @@ from .captures import Captures, LateValues
 from .execution import Execution
 from .history import Entry
 from .lines import calling_line
-from .messages import RunMessage, Update
+from .messages import RunMessage, Signal, Update
 from .options import POLICY, StepOptions, check_reuse, policy_of
 from .plain_data import Arguments
 from .program_objects import ProgramObjects
@@ -113,6 +113,24 @@ class Steps:
         return step
 
     @overload
+    def send(self, activity: Activity[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None: ...
+    @overload
+    def send(
+        self, handler: Callable[Concatenate[Any, P], object], id: str, /, *args: P.args, **kwargs: P.kwargs
+    ) -> None: ...
+    @overload
+    def send(self, run: str, signal: Signal[None], /) -> None: ...
+    @overload
+    def send(self, run: str, signal: Signal[T], value: T, /) -> None: ...
+    @overload
+    def send(self, to: str, type: str, message: object = None, /) -> None: ...
+    def send(self, target: Any, /, *args: Any, **kwargs: Any) -> None:
+        """Sends a message once, starts an independent run, or signals the run `kind/id`. It does not wait."""
+        start = message_entry("send", target, args, kwargs)[0]
+        start.delay = delay_of(self._allowed("send", "delay").get("delay"))
+        self._execution.start(start)
+
+    @overload
     def activity(self, activity: Activity[P, Awaitable[R]], /, *args: P.args, **kwargs: P.kwargs) -> Step[R]: ...
     @overload
     def activity(self, activity: Activity[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Step[R]: ...
@@ -129,14 +147,20 @@ class Steps:
         return Request(self._execution, start, codec)
 
     def child(self, workflow: Workflow[P, R], id: str | None, /, *args: P.args, **kwargs: P.kwargs) -> Step[R]:
-        """Runs another workflow, which is cancelled if this run ends first. The id `None` makes a unique one."""
-        options = self._allowed("child", "timeout", "reuse")
+        """Runs another workflow. The id `None` makes a unique one.
+
+        The child is cancelled if this run ends first, unless it has the option `detached`.
+        """
+        options = self._allowed("child", "timeout", "reuse", "detached")
+        if not isinstance(detached := options.get("detached", False), bool):
+            raise TypeError(f"'detached' must be True or False, but is {detached!r}")
         if not isinstance(workflow, type(self._execution.workflow)):
             raise TypeError(f"{workflow!r} is not a workflow")
         message = handler_of(workflow).message(args, kwargs)
         start = _entry("child", f"{workflow.name}/" if id is None else workflow.address(id), message, args, kwargs)
         start.within = time_limit(options.get("timeout"))
         start.reuse = check_reuse(options.get("reuse"))
+        start.detached = detached or None
         return Request(self._execution, start, workflow.signature.result)
 
     @overload
@@ -214,7 +238,8 @@ class Steps:
                 captures.remember()
         start.digest = arguments.digest
         may_stop = result is not None and self._options.get("attempts") != 1
-        return Call(function, arguments, result, undone, captures if captures and captures.cells else None, may_stop)
+        captures = captures if captures and captures.cells else None
+        return Call(start.name or "", function, arguments, result, undone, captures, may_stop)
 
     def _compensate(self, start: Entry, call: Call) -> None:
         execution = self._execution

@@ -148,7 +148,8 @@ class Unawaited:
             finally:
                 execution.may_log, self._is_trying_out = may_log, False
         elif hasattr(step, "start") and step.start.kind in _EFFECTS and step.start.step >= self.first_new_step:
-            self._refuse_task(step.start, step.line)
+            if not step.start.detached:
+                self._refuse_task(step.start, step.line)
 
     def _refuse_task(self, start: Entry, line: str | None) -> None:
         self._refuse(

@@ -5,6 +5,7 @@ from concurrent.futures import Future
 from .._client.calls import Call, CallLimits, Calls
 from .._client.channel import Channel
 from .._client.options import timeout_of
+from .._hooks import check_hooks
 from .._strict import own_strictness
 from .._wire.items import Item
 from ..errors import CallTimeoutError
@@ -17,6 +18,7 @@ from ._workers import Workers
 class SimulatedChannel(Channel):
     def __init__(self, options: TestOptions) -> None:
         self.strictness = own_strictness(options.get("strict"))
+        self.hooks = check_hooks(options.get("hooks", ()))
         self.timeout = timeout_of(options.get("timeout", 60))
         self.network = Network(options)
         self.simulation = self.network.simulation

@@ -48,6 +48,8 @@ class Lockstep:
 
     def __init__(self, patience: float | None) -> None:
         self.loop = asyncio.SelectorEventLoop(_IdleSelector(self._on_idle))
+        self.context = contextvars.copy_context()
+        """Handlers start with the context variables that the test had when it made the node."""
         self._patience = patience
         self._is_busy: Callable[[], bool] = bool
         self._deadline = math.inf
@@ -59,7 +61,7 @@ class Lockstep:
         """Runs the action and all that follows from it. Returns False if the patience has ended before that."""
         self._is_busy = is_busy
         self._deadline = math.inf if self._patience is None else time.monotonic() + self._patience
-        self.loop.call_soon(action, context=contextvars.Context())
+        self.loop.call_soon(action, context=self.context.copy())
         # An `async def` test has a loop of its own.
         with RunningLoop(None):
             self.loop.run_forever()

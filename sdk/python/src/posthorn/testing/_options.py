@@ -10,7 +10,7 @@ from .._worker.options import WorkerOptions
 class TestOptions(WorkerOptions, total=False):
     """The options of a test node, beside those of its worker.
 
-    Here, `check_replay` is true, `exit_on_hang` is false, and `shards` is 2.
+    Here, `check_replay` is true, `exit_on_hang` is false, and `shards` is 2. The client has the `hooks`, too.
 
     Attributes:
         seed: Determines the order of all events, the keys, `w.random` and `w.uuid`. Default: 1.

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from contextvars import Context, ContextVar
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeVar
@@ -72,7 +72,7 @@ class Simulation:
     def spawn(self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
         # The event only makes the loop run.
         self._events.append(lambda: None)
-        return Context().run(asyncio.run_coroutine_threadsafe, coroutine, self.lockstep.loop)
+        return self.lockstep.context.copy().run(asyncio.run_coroutine_threadsafe, coroutine, self.lockstep.loop)
 
     def run_now(self, action: Callable[[], object]) -> None:
         """Runs an action inside the simulation, before the nodes run again."""

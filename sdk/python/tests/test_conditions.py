@@ -1,0 +1,230 @@
+"""Handlers of signals, and conditions. The shared scenarios have their ordinary uses."""
+
+import asyncio
+
+import pytest
+
+import posthorn
+from scripted_run import words
+
+vote = posthorn.Signal("vote", int)
+ping = posthorn.Signal("ping")
+borrow = posthorn.Update("borrow", None, int)
+
+
+def test_a_condition_has_a_step_only_for_its_timeout(scripted_run):
+    async def code(w):
+        votes = []
+        w.on_signal(vote, votes.append)
+        assert await w.condition(lambda: "at once", timeout=5) is True
+        await w.condition(lambda: votes)
+        return [await w.condition(lambda: len(votes) > 1, timeout=5), votes]
+
+    run = scripted_run(code, strict=True)
+    assert words(run.start()) == ["signal vote"]
+    assert words(run.end(1, body=7)) == ["signal vote", "sleep 5000"]
+    assert words(run.end(2, body="invalid")) == ["signal vote"]
+    last = run.end(4, body=8)
+    assert (words(last), last["verdict"], last["body"]) == (["signal vote", "withdrawn 3"], "done", [True, [7, 8]])
+
+
+def test_one_token_releases_one_waiter_and_the_oldest_first(scripted_run):
+    async def code(w):
+        tokens, served = [], []
+
+        async def wait(name):
+            await w.condition(lambda: tokens)
+            served.append([name, tokens.pop()])
+            w.report(served)
+
+        w.on_signal(vote, tokens.append)
+        await asyncio.gather(wait("a"), wait("b"))
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    assert run.end(1, body=1)["progress"] == [["a", 1]]
+    assert run.end(2, body=2)["progress"] == [["a", 1], ["b", 2]]
+
+
+def test_the_code_of_one_condition_releases_an_older_one(scripted_run):
+    async def code(w):
+        seen = []
+
+        async def first():
+            await w.condition(lambda: "second" in seen)
+            return seen
+
+        async def second():
+            await w.condition(lambda: seen)
+            seen.append("second")
+
+        w.on_signal(ping, lambda: seen.append("ping"))
+        return (await asyncio.gather(first(), second()))[0]
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    assert run.end(1)["body"] == ["ping", "second"]
+
+
+def test_the_timeout_evaluates_the_predicate_once_more(scripted_run):
+    async def code(w):
+        begun = w.now()
+        return await w.condition(lambda: w.now() > begun, timeout=-1)
+
+    run = scripted_run(code)
+    assert words(run.start()) == ["sleep 0"]
+    assert run.end(1, at=2000)["body"] is True
+
+
+def test_an_exception_of_the_predicate_is_raised_at_the_await(scripted_run):
+    async def code(w):
+        votes = [1]
+        w.on_signal(vote, votes.append)
+        try:
+            await w.condition(lambda: 1 / votes[-1] > 1, timeout=5)
+        except ZeroDivisionError:
+            return "caught"
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    result = run.end(1, body=0)
+    assert (words(result), result["body"]) == (["signal vote", "withdrawn 2"], "caught")
+
+
+def test_a_cancelled_condition_withdraws_its_timeout(scripted_run):
+    async def code(w):
+        waiting = w.condition(lambda: False, timeout=5)
+        await asyncio.wait([waiting, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
+        waiting.cancel()
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    assert words(run.end(2)) == ["withdrawn 1"]
+
+
+def test_a_handler_may_remove_itself_fail_the_run_or_continue_as_new(scripted_run):
+    async def code(w):
+        def handle(value):
+            if value == 0:
+                raise posthorn.Reject("vetoed", code="veto")
+            (remove if value == 1 else w.continue_as_new)()
+
+        remove = w.on_signal(vote, handle)
+        await w.sleep(5)
+
+    results = []
+    for value in range(3):
+        run = scripted_run(code, strict=True)
+        run.start()
+        result = run.end(1, body=value)
+        results.append((result["verdict"], result.get("reason"), words(result)))
+    assert results == [("failed", "error-code=veto | vetoed", []), ("waiting", None, []), ("continued", None, [])]
+
+
+async def async_handler(w):
+    w.on_signal(vote, asyncio.sleep)
+
+
+async def handler_that_returns_a_coroutine(w):
+    w.on_signal(vote, lambda value: asyncio.sleep(value))
+    await w.condition(bool)
+
+
+async def handler_with_a_bug(w):
+    w.on_signal(vote, lambda value: value.name)
+    await w.condition(bool)
+
+
+async def two_handlers(w):
+    w.on_signal(vote, print)
+    w.on_signal(vote, print)
+
+
+async def wait_beside_a_handler(w):
+    w.on_signal(vote, print)
+    await w.signal(vote)
+
+
+async def handler_beside_a_wait(w):
+    waiting = w.signal(vote)
+    w.on_signal(vote, print)
+    await waiting
+
+
+async def withdrawn_wait_beside_a_handler(w):
+    await w.any(w.sleep(1), waiting := w.signal(vote))
+    w.on_signal(vote, print)
+    await waiting
+
+
+async def predicate_with_a_step(w):
+    await w.condition(lambda: w.random() > 2, timeout=1)
+
+
+async def async_predicate(w):
+    await w.condition(lambda: asyncio.sleep(0))
+
+
+async def forgotten_await(w):
+    w.condition(bool, timeout=1)
+
+
+async def endless_condition(w):
+    w.on_cancel(print)
+    await w.condition(bool)
+
+
+@pytest.mark.parametrize(
+    ("code", "reason"),
+    [
+        (async_handler, "store the signal in a variable"),
+        (handler_that_returns_a_coroutine, "store the signal in a variable"),
+        (handler_with_a_bug, "AttributeError"),
+        (two_handlers, "a second handler for the signal 'vote'"),
+        (wait_beside_a_handler, "the signal 'vote', which has a handler"),
+        (handler_beside_a_wait, "while `w.signal` waits for it"),
+        (withdrawn_wait_beside_a_handler, "the signal 'vote', which has a handler"),
+        (predicate_with_a_step, "the predicate of `w.condition` uses `w`"),
+        (async_predicate, "the predicate of `w.condition` cannot wait"),
+        (forgotten_await, "drops the result of `w.condition`"),
+        (endless_condition, "a condition that nothing can change"),
+    ],
+)
+def test_a_mistake_stops_the_run(scripted_run, code, reason):
+    run = scripted_run(code, strict=True)
+    if (result := run.start())["verdict"] == "waiting":
+        result = run.end(1, body=1)
+    assert result["verdict"] == "stopped" and reason in result["reason"] and __file__ in result["reason"]
+
+
+def test_conditions_work_in_update_handlers_and_in_clean_up_code(posthorn_node):
+    @posthorn.workflow("pool")
+    async def pool(w) -> None:
+        tokens = []
+
+        async def lend() -> int:
+            await w.condition(lambda: tokens)
+            return tokens.pop()
+
+        async def clean_up(reason):
+            tokens.append(0)
+            w.on_signal(vote, tokens.append)
+            await w.condition(lambda: len(tokens) > 1)
+            w.report(tokens)
+
+        w.on_signal(vote, tokens.append)
+        w.on_update(borrow, lend)
+        with w.on_cancel(clean_up):
+            await w.condition(lambda: 0 in tokens)
+            tokens.append("the abandoned code has resumed")
+
+    node = posthorn_node([pool], strict=True)
+    run = node.start(pool, "1")
+    lent = node.submit(run.update, borrow)
+    node.advance(1)
+    run.signal(vote, 7)
+    assert lent.result() == 7
+    run.cancel()
+    run.signal(vote, 8)
+    node.advance(1)
+    assert (run.describe().state, run.progress()) == ("cancelled", [0, 8])

@@ -1,0 +1,130 @@
+"""Delayed sends and starts, and detached children. The shared scenarios have their ordinary uses."""
+
+import asyncio
+from datetime import timedelta
+
+import pytest
+
+import posthorn
+from mock_node import mock_node
+
+wake = posthorn.Signal("wake_up")
+rename = posthorn.Update("rename_run")
+
+
+@posthorn.actor("bell")
+class Bell:
+    def ring(self) -> None:
+        posthorn.turn().with_options(delay=5).send("audit", "rung")
+
+    @posthorn.query
+    def read(self) -> None:
+        pass
+
+
+@posthorn.workflow("nap")
+async def nap(w) -> None:
+    await w.signal(wake)
+
+
+def test_a_delayed_run_shows_its_beginning_and_a_signal_can_be_delayed(posthorn_node):
+    node = posthorn_node([nap])
+    begins_at = node.now + timedelta(hours=1)
+    run = node.with_options(delay=timedelta(hours=1)).start(nap, "1")
+    assert abs(run.describe().begins_at - begins_at) < timedelta(seconds=1)
+    run.with_options(delay=timedelta(hours=2)).signal(wake)
+    node.advance(timedelta(minutes=119))
+    assert (run.describe().state, run.describe().begins_at) == ("running", None)
+    node.advance(timedelta(minutes=2))
+    assert run.describe().state == "completed"
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda client: client.call(Bell.ring, "1"),
+        lambda client: client.call(nap, "1"),
+        lambda client: client.query(Bell.read, "1"),
+        lambda client: client.publish("amq.topic", "key", {}),
+        lambda client: client.update_with_start(nap, "1", rename, None),
+        lambda client: client.run(nap, "1").cancel(),
+    ],
+)
+def test_a_call_that_cannot_have_a_delay_refuses_it(posthorn_node, use):
+    with pytest.raises(TypeError, match="'delay' does not apply"):
+        use(posthorn_node([Bell, nap]).with_options(delay=5))
+
+
+@pytest.mark.parametrize("delay", [-1, timedelta(days=3651), "5"])
+def test_an_invalid_delay_is_refused(delay):
+    with pytest.raises((TypeError, ValueError), match="invalid"):
+        posthorn.AsyncClient().with_options(delay=delay)
+
+
+def test_a_client_sends_nothing_early_to_an_old_node():
+    async def main():
+        async with mock_node() as node:
+            client = posthorn.AsyncClient(url=node.url)
+            later = client.with_options(delay=5)
+            calls = asyncio.gather(later.send(Bell.ring, "1"), later.start(nap, "1"), return_exceptions=True)
+            connection = await node.accept()
+            await connection.welcome(features=["workflow-controls"])
+            errors = await calls
+            await client.close()
+            assert await connection.items.get() == {"t": "closed"}
+            return [(type(error), str(error)) for error in errors]
+
+    refusal = posthorn.RefusedError, "the node lacks the feature 'release-0.5': upgrade posthornd"
+    assert asyncio.run(main()) == [refusal] * 2
+
+
+def test_a_turn_fails_on_an_old_node(scripted_run):
+    result = scripted_run(print, Bell).one(do="turns", actor="bell/1", messages=[{"type": "ring", "body": {}}])
+    assert result["verdict"] == "failed" and "release-0.5" in result["reason"]
+
+
+async def delayed(w):
+    w.with_options(delay=5).send("audit", "rung")
+    w.with_options(delay=0).send("audit", "rung")
+
+
+async def detached(w):
+    w.with_options(detached=True).child(nap, "1")
+    w.with_options(detached=False).child(nap, "2").cancel()
+
+
+@pytest.mark.parametrize(("code", "field", "value"), [(delayed, "delay", 5000), (detached, "detached", True)])
+def test_a_run_stops_on_an_old_node_but_replays_there(scripted_run, code, field, value):
+    run = scripted_run(code, strict=True)
+    result = run.start()
+    assert (result["verdict"], result["entries"]) == ("stopped", []) and "release-0.5" in result["reason"]
+    run.welcome(features=["release-0.5"])
+    result = run.start()
+    assert (result["verdict"], [entry.get(field) for entry in result["entries"][:2]]) == ("done", [value, None])
+    without_option = [{name: one for name, one in entry.items() if name != field} for entry in run.history]
+    assert scripted_run(code, strict=True).start(without_option)["verdict"] == "done"
+
+
+def test_the_failure_of_a_detached_child_need_not_be_read(scripted_run):
+    async def code(w):
+        w.with_options(detached=True).child(nap, "1")
+        await w.sleep(1)
+
+    run = scripted_run(code, strict=True)
+    run.welcome(features=["release-0.5"])
+    run.start()
+    run.end(1, end="failed", reason="no")
+    assert run.end(2)["verdict"] == "done"
+
+
+@pytest.mark.parametrize(
+    ("code", "reason"),
+    [
+        (lambda w: w.with_options(delay=5).call(Bell.ring, "1"), "`w.call` has no option 'delay'"),
+        (lambda w: w.with_options(delay=5).child(nap, "1"), "`w.child` has no option 'delay'"),
+        (lambda w: w.with_options(detached=True).send(nap, "1"), "`w.send` has no option 'detached'"),
+        (lambda w: w.with_options(detached="no").child(nap, "1"), "'detached' must be True or False"),
+    ],
+)
+def test_a_step_refuses_an_option_that_it_cannot_have(scripted_run, code, reason):
+    assert reason in scripted_run(code).start()["reason"]
