@@ -37,7 +37,7 @@ run_pytest() {
 test_python_sdk() {
   run_pytest /usr/bin/python3 system &
   local system_tests=$!
-  if [[ -x $current_python/ruff ]]; then
+  if [[ -f $current_python/../wanted.txt ]]; then
     check 'ruff finds nothing in the Python SDK and its tests' run_ruff check . "${python_programs[@]}"
     check 'the Python SDK is formatted' run_ruff format --diff . "${python_programs[@]}"
     check 'the types of the Python SDK are right' run_mypy

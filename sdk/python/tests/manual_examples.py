@@ -18,6 +18,12 @@ def source_of(*pages: str) -> str:
     return f"from posthorn.testing.pytest_plugin import NodeFactory\n{typed}"
 
 
+def files_of(page: str) -> dict[str, str]:
+    """Returns the blocks whose fence names a file."""
+    return dict(re.findall(r"(?ms)^```python (\S+)\n(.*?)^```", (ROOT / page).read_text("utf-8")))
+
+
+RECIPES = files_of("docs/services/python-frameworks.md")
 MODULES = {
     "manual": source_of(
         "docs/services/actors.md",
@@ -33,6 +39,8 @@ MODULES = {
     ),
     "quickstart": source_of("docs/start/quickstart-python.md"),
     "readme": source_of("sdk/python/README.md"),
+    # Django has no types.
+    **{Path(name).stem: source for name, source in RECIPES.items() if not name.startswith("shop/")},
 }
 
 if __name__ == "__main__":
