@@ -8,7 +8,7 @@ import posthorn
 from scripted_run import words
 
 vote = posthorn.Signal("vote", int)
-ping = posthorn.Signal("ping")
+nudge = posthorn.Signal("nudge")
 borrow = posthorn.Update("borrow", None, int)
 
 
@@ -58,12 +58,12 @@ def test_the_code_of_one_condition_releases_an_older_one(scripted_run):
             await w.condition(lambda: seen)
             seen.append("second")
 
-        w.on_signal(ping, lambda: seen.append("ping"))
+        w.on_signal(nudge, lambda: seen.append("nudge"))
         return (await asyncio.gather(first(), second()))[0]
 
     run = scripted_run(code, strict=True)
     run.start()
-    assert run.end(1)["body"] == ["ping", "second"]
+    assert run.end(1)["body"] == ["nudge", "second"]
 
 
 def test_the_timeout_evaluates_the_predicate_once_more(scripted_run):

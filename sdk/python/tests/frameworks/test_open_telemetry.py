@@ -13,7 +13,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 from posthorn.opentelemetry import open_telemetry
 
-resume = posthorn.Signal("resume")
+proceed = posthorn.Signal("proceed")
 
 
 @posthorn.actor("meter")
@@ -36,10 +36,10 @@ def flaky() -> None:
         raise OSError("not yet")
 
 
-@posthorn.workflow("visit", signals=[resume], updates=[])
+@posthorn.workflow("visit", signals=[proceed], updates=[])
 async def visit(w: posthorn.WorkflowContext) -> None:
     await w.call(Meter.add, "1")
-    await w.signal(resume)
+    await w.signal(proceed)
     await w.sleep(60)
     await w.step(flaky)
     await w.activity(notify)
@@ -65,13 +65,13 @@ def test_a_run_keeps_the_trace_of_its_start_and_a_replay_adds_no_span(traced, ca
     node, tracer, exporter = traced
     with tracer.start_as_current_span("request"):
         run = node.start(visit, "1")
-    run.signal(resume)
+    run.signal(proceed)
     node.advance(120)
     start = "call visit posthorn.start"
     assert parents_of(exporter) == [
         ("activity notify", start),
         (start, "request"),
-        ("call visit resume", None),
+        ("call visit proceed", None),
         ("request", None),
         ("start-up", None),
         ("step visit flaky", start),
