@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { delimiter, dirname, join, resolve } from 'node:path';
+import { ownFile } from './own-file.js';
 
 export type Binary = 'posthornd' | 'posthorn';
 
@@ -38,7 +39,7 @@ let platformBuild: PlatformBuild | undefined;
 function tryPlatformPackage(): PlatformBuild {
   let folder: string;
   try {
-    folder = join(dirname(createRequire(import.meta.url).resolve(`${platformPackage}/package.json`)), 'bin');
+    folder = join(dirname(createRequire(ownFile).resolve(`${platformPackage}/package.json`)), 'bin');
   } catch {
     return {};
   }

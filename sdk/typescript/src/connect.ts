@@ -12,7 +12,16 @@ export interface ConnectOptions extends ConnectionOptions, ClientOptions {}
  * const left = await client.query(stock, 'lamp').left();
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  const { strict, timeout, deadline, openCallsMax, openBytesMax, connectTimeout = '10s', ...connection } = options;
+  const {
+    strict,
+    hooks,
+    timeout,
+    deadline,
+    openCallsMax,
+    openBytesMax,
+    connectTimeout = '10s',
+    ...connection
+  } = options;
   const client = new Client(new SocketTransport({ ...connection, connectTimeout }), options);
   await client.ready();
   return client;

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { captureContext, type Isolate } from './async-context.js';
 
 /** The time and the random values of workers and clients. A test node replaces them, so that a seed repeats. */
 export interface Environment {
@@ -12,6 +13,8 @@ export interface Environment {
   readonly patience: number;
   /** Lets other tasks run and time pass while a task waits for the promise. */
   readonly waitFor: (promise: Promise<void>) => Promise<void>;
+  /** Returns the context from which those of a worker's handlers are derived. */
+  readonly captureContext: () => Isolate;
 }
 
 export const realEnvironment: Environment = {
@@ -21,4 +24,5 @@ export const realEnvironment: Environment = {
   uuid: () => randomUUID(),
   patience: Number.POSITIVE_INFINITY,
   waitFor: promise => promise,
+  captureContext,
 };

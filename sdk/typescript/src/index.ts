@@ -1,9 +1,10 @@
-export { type Actor, type ActorDefinition, type ActorOptions, actor, type Subscription } from './actors/actor.js';
+export { actor } from './actors/actor.js';
+export type { Actor, ActorDefinition, ActorOptions, Subscription } from './actors/actor-types.js';
 export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap } from './actors/maps.js';
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
 export { type CheckOptions, checkRuns, type RunSource } from './check/check-runs.js';
 export type { DeployReport, Finding, VersionUse } from './check/report.js';
-export type { CallOptions, RequestOptions, WaitOptions } from './client/calls.js';
+export type { CallOptions, RequestOptions, SendOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
 export type { Job, JobOptions, Jobs } from './client/jobs.js';
 export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
@@ -18,15 +19,29 @@ export type {
 export type { PagingOptions, RunCount, RunFilter, RunPage, RunSummary, SearchState } from './client/search.js';
 export type { StartOptions } from './client/starts.js';
 export { type ConnectOptions, connect } from './connect.js';
+export type { DelayOptions } from './delay.js';
 export type { Duration, Instant } from './duration.js';
-export { type ErrorCode, PosthornError, Rejection, reject, StepError } from './errors.js';
+export type { ErrorDetail } from './error-details.js';
+export {
+  type ErrorCode,
+  PosthornError,
+  Rejection,
+  type RejectOptions,
+  RetryError,
+  type RetryOptions,
+  reject,
+  retry,
+  StepError,
+} from './errors.js';
+export type { Hook, HookInfo, HookOptions } from './hooks.js';
 export type { Stored } from './json.js';
 export { type Kind, type KindOptions, remote } from './kind.js';
 export type { Schema } from './schema.js';
 export { type App, type ServeOptions, serve } from './serve.js';
 export type { ConnectionOptions } from './wire/settings.js';
 export type { WorkerOptions } from './worker/worker.js';
-export { type Activity, type ActivitySettings, activity } from './workflows/activity.js';
+export { activity } from './workflows/activity.js';
+export type { Activity, ActivitySettings } from './workflows/activity-types.js';
 export type { Attributes } from './workflows/attributes.js';
 export type {
   ActivityOptions,
@@ -42,4 +57,5 @@ export type { IdReuse } from './workflows/id-reuse.js';
 export { type Signal, signal } from './workflows/signal.js';
 export type { Step } from './workflows/step.js';
 export { type Update, type UpdateRequest, update } from './workflows/update.js';
-export { type Workflow, type WorkflowOptions, workflow } from './workflows/workflow.js';
+export { workflow } from './workflows/workflow.js';
+export type { Workflow, WorkflowOptions } from './workflows/workflow-types.js';

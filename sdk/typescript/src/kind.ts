@@ -1,6 +1,7 @@
 // Actors and workflows both have a name, typed messages, and options.
 
 import { checkNoOthers, checkString } from './arguments.js';
+import { checkNoDelay, type DelayOptions } from './delay.js';
 import { type Duration, milliseconds } from './duration.js';
 import { messageJson, type Stored } from './json.js';
 import { consumerTolerance, toleranceOf } from './receivers.js';
@@ -90,6 +91,19 @@ const stubTraps: ProxyHandler<{ dispatch: Dispatch }> = {
 /** Returns an object whose methods all call `dispatch` with their name. */
 export function stub<T>(dispatch: Dispatch): T {
   return new Proxy({ dispatch }, stubTraps) as T;
+}
+
+/** Returns the stub of `send(kind, id, options)` in a turn or a workflow. */
+export function sender<T>(
+  kind: Kind,
+  id: string,
+  options: unknown,
+  send: (to: string, type: string, message: unknown, options: DelayOptions | undefined) => unknown,
+): T {
+  return stub((type, message, misplaced) => {
+    checkNoDelay(misplaced, `the method '${type}'`);
+    return send(addressOf(kind, id), type, message, options as DelayOptions | undefined);
+  });
 }
 
 /** A handler or workflow needs no `site`. */

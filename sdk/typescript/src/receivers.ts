@@ -1,6 +1,7 @@
 // Decides which conversions the receiver of a message expects, although they change a value.
 
 import { isDeepStrictEqual, types } from 'node:util';
+import { sharedByCopies } from './copies.js';
 import type { Path } from './plain-data.js';
 import { type Schema, trySchema } from './schema.js';
 
@@ -8,7 +9,7 @@ import { type Schema, trySchema } from './schema.js';
 export type Tolerance = (json: string) => (part: unknown, path: Path) => boolean;
 
 /** For each kind that this process has defined, the schemas of its messages by their types. */
-export const definedKinds = new Map<string, (type: string) => Schema | undefined>();
+export const definedKinds = sharedByCopies('kinds', () => new Map<string, (type: string) => Schema | undefined>());
 
 /** Consumers of queues and exchanges read JSON, so they expect the form that `toJSON` gives. */
 export const consumerTolerance: Tolerance = () => part =>

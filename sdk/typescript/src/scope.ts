@@ -1,6 +1,7 @@
 // Tracks which handler is running, so that a client can refuse calls that would deadlock or be repeated.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { sharedByCopies } from './copies.js';
 import type { Site } from './strict.js';
 
 export interface Scope extends Site {
@@ -9,26 +10,28 @@ export interface Scope extends Site {
   readonly traceparent?: string;
 }
 
-const acrossAwaits = new AsyncLocalStorage<Scope>();
-let running: Scope | undefined;
+const scopes = sharedByCopies('scopes', () => ({
+  acrossAwaits: new AsyncLocalStorage<Scope>(),
+  running: undefined as Scope | undefined,
+}));
 
 export function currentScope(): Scope | undefined {
-  const scope = running ?? acrossAwaits.getStore();
+  const scope = scopes.running ?? scopes.acrossAwaits.getStore();
   return scope?.isOpen ? scope : undefined;
 }
 
 export function setScope(scope: Scope | undefined): void {
-  running = scope;
+  scopes.running = scope;
 }
 
 /** On Node 20, `AsyncLocalStorage` slows down all promises after its first use. So only code that awaits gets it. */
 export function runInScope<T>(scope: Scope, awaits: boolean, code: () => T): T {
-  if (awaits) return acrossAwaits.run(scope, code);
-  const outer = running;
-  running = scope;
+  if (awaits) return scopes.acrossAwaits.run(scope, code);
+  const outer = scopes.running;
+  scopes.running = scope;
   try {
     return code();
   } finally {
-    running = outer;
+    scopes.running = outer;
   }
 }

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers';
 import { checkInsteadOfServing, checkVariable } from './check/checked-program.js';
 import { Calls } from './client/calls.js';
 import { Client, type ClientOptions } from './client/client.js';
@@ -10,7 +11,10 @@ import { drainOnSignal } from './worker/shutdown.js';
 import { Worker, type WorkerOptions } from './worker/worker.js';
 
 export interface ServeOptions extends ConnectOptions, WorkerOptions {
-  /** Whether SIGTERM and SIGINT close the worker. The process then exits, unless it listens for them too. Default: true. */
+  /**
+   * Whether SIGTERM and SIGINT let open web requests finish, and then drain the worker. Default: true.
+   * The process then exits, unless it listens for them too. In that case, the client stays usable.
+   */
   handleSignals?: boolean;
 }
 
@@ -19,14 +23,17 @@ export class App extends Client {
   /** Resolves after `close`. Rejects if the node refuses the worker later, which ends the process unless it is caught. */
   readonly closed: Promise<void>;
   readonly #worker: Worker;
+  #keepsClient = false;
 
   constructor(worker: Worker, transport: Transport, options: ClientOptions, handleSignals: boolean) {
     super(new Calls(transport, options, realEnvironment, true), options, realEnvironment, worker);
-    const unregister = handleSignals ? drainOnSignal(() => this.close()) : undefined;
+    const unregister = handleSignals
+      ? drainOnSignal({ timeout: worker.drainTimeout, drain: (timeout, exits) => this.#drain(timeout, exits) })
+      : undefined;
     this.#worker = worker;
     this.closed = worker.closed.finally(() => {
       unregister?.();
-      return super.close();
+      return this.#keepsClient ? this.calls.disconnectWhenIdle() : super.close();
     });
   }
 
@@ -45,6 +52,12 @@ export class App extends Client {
     await this.#worker.close();
     await super.close();
   }
+
+  async #drain(timeout: number, exits: boolean): Promise<void> {
+    this.#keepsClient = !exits;
+    await this.#worker.close(timeout);
+    if (exits) await super.close();
+  }
 }
 
 /**
@@ -56,18 +69,22 @@ export class App extends Client {
  */
 export async function serve(service: string, kinds: readonly Kind[], options: ServeOptions = {}): Promise<App> {
   const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
-  const { handleSignals = true, strict, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
+  const { handleSignals = true, strict, hooks, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable])
-    return checkInsteadOfServing(service, kinds, { ...connection, timeout }, worker.strict);
+    return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks }, worker.strict);
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.
   const callTransport = new SocketTransport({ ...connection, connectTimeout: undefined }, true);
   const app = new App(worker, callTransport, client, handleSignals);
+  const releaseTasks = worker.holdTasks();
   try {
     await worker.start();
   } catch (error) {
+    releaseTasks();
     await app.close();
     throw error;
   }
+  // Handlers may use the variable to which the caller assigns the app.
+  setImmediate(releaseTasks);
   return app;
 }

@@ -4,11 +4,12 @@ import type { Debugger, Session } from 'node:inspector';
 import { createRequire, findSourceMap } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
+import { ownFile } from './own-file.js';
 
 export type UserFunction = (...args: never) => unknown;
 
 // In a bundle, the SDK has no folder of its own, and its frames cannot be told from the user's.
-const ownUrl = /^(file:.*\/)source-lines\.[jt]s$/.exec(import.meta.url)?.[1];
+const ownUrl = /^(file:.*\/)own-file\.[jt]s$/.exec(ownFile)?.[1];
 export const ownFolders = ownUrl ? [ownUrl, fileURLToPath(ownUrl)] : [];
 const summarySizeMax = 1000;
 const stackDepth = 24;

@@ -16,9 +16,10 @@ async function installed(t: TestContext, script: string) {
   };
   const platform = `node_modules/@posthorn/${process.platform}-${process.arch}`;
   write(`${platform}/package.json`, '{}');
-  const copy = join(folder, 'binaries.mjs');
-  copyFileSync(new URL(import.meta.resolve('#internal/binaries.js')), copy);
-  const { findBinary }: typeof import('#internal/binaries.js') = await import(copy);
+  write('package.json', '{"type": "module"}');
+  for (const name of ['binaries.js', 'own-file.js'])
+    copyFileSync(new URL(import.meta.resolve(`#internal/${name}`)), join(folder, name));
+  const { findBinary }: typeof import('#internal/binaries.js') = await import(join(folder, 'binaries.js'));
   return { findBinary, packaged: write(`${platform}/bin/posthornd`, script), other: write('bin/posthornd', '') };
 }
 

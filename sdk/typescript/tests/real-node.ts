@@ -102,7 +102,7 @@ const listens = (server: Server): Promise<boolean> =>
   );
 
 /** The kernel gives no outgoing connection a port of this range, and a lock keeps other tests from taking it. */
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(10_000, 15_000);
     if (!(await listens(createServer().listen(`\0posthorn-sdk-port-${port}`).unref()))) continue;

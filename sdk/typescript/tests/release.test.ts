@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { actor } from 'posthorn';
+import { z } from 'zod';
 import { releaseOf } from '#internal/worker/release.js';
+import { Service } from '#internal/worker/service.js';
 
 test('a release changes with the manifest, imported files and the lock file, and with nothing else', t => {
   const program = {
@@ -24,4 +27,14 @@ test('a release changes with the manifest, imported files and the lock file, and
       .size,
     4,
   );
+});
+
+test('a computed default changes neither the manifest nor the release', () => {
+  let count = 0;
+  const computed = z.number().default(() => ++count);
+  const say = z.object({ default: computed, list: z.array(z.union([z.string(), z.object({ at: computed })])) });
+  const manifest = () =>
+    JSON.stringify(new Service('chat', [actor('room', { schemas: { say }, on: { say() {} } })], {}).manifest);
+  assert.equal(manifest(), manifest());
+  assert.match(manifest(), /"properties":{"default":{"type":"number"}/);
 });

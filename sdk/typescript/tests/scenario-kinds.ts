@@ -4,10 +4,13 @@ import {
   type Actor,
   actor,
   type Deferred,
+  type ErrorDetail,
+  type Hook,
   type MapOf,
   map,
   reject,
   remote,
+  retry,
   type Step,
   type StepContext,
   StepError,
@@ -32,6 +35,13 @@ export class Stage {
   count = 0;
   readonly outside: string[] = [];
   readonly keys = new Set<string>();
+  readonly hooked: string[] = [];
+
+  readonly hook: Hook = async ({ type, actor, name, attempts }, next) => {
+    if (type !== 'turn' && type !== 'step') return next();
+    const index = this.hooked.push(joined(type, actor, type === 'step' && name, String(attempts))) - 1;
+    return next().catch(() => (this.hooked[index] += ' !'));
+  };
 }
 
 interface StepPlan {
@@ -43,6 +53,9 @@ interface StepPlan {
   retryMin?: number;
   timeout?: number;
   undo?: boolean;
+  code?: string;
+  data?: unknown;
+  retryAfter?: number;
 }
 
 export const line = signal<{ text: string }>('line');
@@ -55,6 +68,10 @@ const joined = (...texts: unknown[]) => texts.filter(Boolean).join(' ');
 export function apply<Result>(verbs: Verbs<Result>, [verb, ...args]: Op): Result {
   if (!verbs[verb]) throw new Error(`unknown operation ${verb}`);
   return verbs[verb](...(args as never[]));
+}
+
+export function withDetail({ message, detail }: { message: string; detail?: ErrorDetail }): string {
+  return detail ? `${joined(detail.code, JSON.stringify(detail.data))}: ${message}` : message;
 }
 
 function raise(error: Error): never {
@@ -70,10 +87,10 @@ function turnVerbs(turn: BoxTurn, stage: Stage, isFixed: boolean): Verbs {
   return {
     note: text => addNote(turn, text),
     reply: () => turn.state.text,
-    reject: why => raise(reject(why)),
+    reject: (why, code, data) => raise(reject(why, { code, data })),
     bug: () => void (isFixed || raise(new Error('a bug'))),
-    failTimes: times => void (turn.attempts < times && raise(new Error('not yet'))),
-    send: (to: string, script) => turn.send(to, 'start', { script }),
+    failTimes: (times, after) => void (turn.attempts < times && raise(retry('not yet', { after }))),
+    send: (to: string, script, delay) => turn.send(to, 'start', { script }, { delay }),
     ask: (to, script, within) => void turn.ask(box, idOf(to), { within, onReply: 'noted' }).start({ script }),
     publish: key => turn.publish('amq.topic', key, {}),
     remind: (name, script, after, every) => turn.remind(box, name, { after, every }).start({ script }),
@@ -121,8 +138,10 @@ export function boxKind(stage: Stage, isFixed: boolean) {
 async function attempt({ node, outside, keys }: Stage, name: string, plan: StepPlan, context: StepContext) {
   outside.push(name);
   keys.add(context.key);
-  if (context.attempts < (plan.failTimes ?? 0)) throw new Error('not yet');
-  if (plan.rejects) throw reject('refused');
+  const { code, data, retryAfter: after } = plan;
+  if (context.attempts < (plan.failTimes ?? 0))
+    throw code || after ? retry('not yet', { code, data, after }) : new Error('not yet');
+  if (plan.rejects) throw reject('refused', { code, data });
   if (!plan.takes) return name;
   const abort = plan.aborts ? context.signal : undefined;
   await node.sleep(plan.takes, abort).finally(() => outside.push(name + (abort?.aborted ? '!' : '.')));
@@ -133,6 +152,8 @@ interface Scope {
   stage: Stage;
   isFixed: boolean;
   begunAt: number;
+  heard: string[];
+  removeHandler?: () => void;
 }
 
 function stepVerbs(w: WorkflowContext, { stage, begunAt }: Scope): Verbs<Step<unknown>> {
@@ -142,6 +163,7 @@ function stepVerbs(w: WorkflowContext, { stage, begunAt }: Scope): Verbs<Step<un
       w.call(box, idOf(to)).start({ script }, { undo: b => b.start({ script: undo }) }),
     child: (name, script, reuse) =>
       idOf(name) ? w.child(flow, idOf(name), { script }, { reuse }) : w.child(flow, { script }),
+    awaitDetached: (name, script, within) => w.child(flow, idOf(name), { script }, { detached: true, within }),
     update: () => w.update(shout),
     sleepUntil: (time: number) => w.sleepUntil(new Date(begunAt + time)),
     signal: within => w.signal(line, { within }),
@@ -175,7 +197,7 @@ async function runInOrder(w: WorkflowContext, scope: Scope, ops: Op[]): Promise<
 }
 
 async function runOp(w: WorkflowContext, scope: Scope, op: Op): Promise<unknown> {
-  const { stage, isFixed, begunAt } = scope;
+  const { stage, isFixed, begunAt, heard } = scope;
   const run = (inner: Op) => runOp(w, scope, inner);
   const steps = stepVerbs(w, scope);
   const verbs: Verbs = {
@@ -197,9 +219,18 @@ async function runOp(w: WorkflowContext, scope: Scope, op: Op): Promise<unknown>
     count: () => w.run('count', () => ++stage.count),
     version: () => String(w.version('change', 1)),
     text: text => text,
-    fail: why => raise(reject(why)),
+    fail: (why, code, data) => raise(reject(why, { code, data })),
+    detail: inner => run(inner).catch(error => (error instanceof StepError ? withDetail(error) : raise(error))),
+    onSignal: () => {
+      scope.removeHandler = w.onSignal(line, ({ text }) => heard.push(text));
+    },
+    offSignal: () => scope.removeHandler!(),
+    heard: () => heard.join(' '),
+    condition: (count: number, within) => w.condition(() => heard.length >= count, { within }).then(String),
+    detached: (name, script) => void w.child(flow, idOf(name), { script }, { detached: true }),
+    log: text => void (w.isReplaying || stage.outside.push(text)),
     bug: () => void (isFixed || raise(new Error('a bug'))),
-    send: (to: string, script) => w.send(to, 'start', { script }),
+    send: (to: string, script, delay) => w.send(to, 'start', { script }, { delay }),
     publish: key => w.publish('amq.topic', key, {}),
     onFailure: (to, script) => w.onFailure(box, idOf(to)).start({ script }),
     continue: script => w.continueAsNew({ script }),
@@ -213,6 +244,7 @@ async function runOp(w: WorkflowContext, scope: Scope, op: Op): Promise<unknown>
 }
 
 export function flowKinds(stage: Stage, isFixed: boolean) {
-  const code = (w: WorkflowContext, { script }: Script) => runInOrder(w, { stage, isFixed, begunAt: w.now() }, script);
+  const code = (w: WorkflowContext, { script }: Script) =>
+    runInOrder(w, { stage, isFixed, begunAt: w.now(), heard: [] }, script);
   return [workflow('flow', { reuse: 'join' }, code), workflow('strict', code)];
 }

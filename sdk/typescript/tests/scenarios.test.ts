@@ -17,10 +17,11 @@ import {
   Stage,
   shout,
   type Verbs,
+  withDetail,
 } from './scenario-kinds.js';
 
 type Steps = { do: Op; is?: unknown }[];
-type StartPlan = { reuse?: IdReuse; key?: string; signal?: string; update?: string };
+type StartPlan = { reuse?: IdReuse; key?: string; delay?: number; signal?: string; update?: string };
 
 const file = new URL('../../../tests/scenarios/scenarios.json', import.meta.url);
 const table: { name: string; steps: Steps }[] = JSON.parse(readFileSync(file, 'utf8'));
@@ -31,7 +32,8 @@ const kindsOf = (stage: Stage, release: string) => [
 
 function refusal(error: unknown) {
   if (error instanceof PosthornError && error.code === 'conflict') return { error: 'conflict' };
-  if (error instanceof PosthornError && ['rejected', 'not_found'].includes(error.code)) return { error: error.message };
+  if (error instanceof PosthornError && ['rejected', 'not_found'].includes(error.code))
+    return { error: withDetail(error) };
   throw error;
 }
 
@@ -39,10 +41,10 @@ async function actionsOf(stage: Stage): Promise<Verbs> {
   const { node } = stage;
   const published = await node.listen('amq.topic');
   const run = (name: string) => node.run(flow, idOf(name));
-  const ask = (to: string, script: Op[], key?: string) =>
+  const ask = (to: string, script: Op[], key?: string, timeout?: number) =>
     node
       .call(remote<typeof box>(to.split('/')[0]!), idOf(to))
-      .start({ script }, { key })
+      .start({ script }, { key, timeout })
       .catch(refusal);
   const update = (to: string, text: string, key?: string) => run(to).update(shout, { text }, { key }).catch(refusal);
   const start = async (id: string, script: Op[], { signal, update: text, ...options }: StartPlan) => {
@@ -61,10 +63,10 @@ async function actionsOf(stage: Stage): Promise<Verbs> {
   let open: unknown;
   return {
     ask,
-    send: (to: string, script) => node.send(to, 'start', { script }),
+    send: (to: string, script, delay) => node.send(to, 'start', { script }, { delay }),
     signal: (to, text) => run(to).signal(line, { text }),
     open: (to, script) => {
-      open = ask(to, script);
+      open = ask(to, script, undefined, 3_600_000);
       return node.advance(0);
     },
     update,
@@ -98,6 +100,7 @@ async function actionsOf(stage: Stage): Promise<Verbs> {
     stopWorker: () => node.stopWorker(),
     startWorker: () => node.startWorker(),
     outside: () => stage.outside.join(' '),
+    hooks: () => stage.hooked,
     keys: () => stage.keys.size,
   };
 }
@@ -106,7 +109,13 @@ async function play(steps: Steps): Promise<void> {
   const stage = new Stage();
   const log: string[] = [];
   const seed = Number(process.env.SCENARIO_SEED ?? 1);
-  stage.node = await testNode(kindsOf(stage, 'first'), { seed, release: 'first', log: text => log.push(text) });
+  stage.node = await testNode(kindsOf(stage, 'first'), {
+    seed,
+    release: 'first',
+    hooks: [stage.hook],
+    waitMax: '1h',
+    log: text => log.push(text),
+  });
   try {
     const actions = await actionsOf(stage);
     for (const step of steps) {

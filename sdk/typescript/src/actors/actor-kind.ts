@@ -1,11 +1,12 @@
 import { types } from 'node:util';
 import { checkString } from '../arguments.js';
+import { type Definition as Arguments, definition as definedBy } from '../definition.js';
 import { milliseconds } from '../duration.js';
 import { kindOptions } from '../kind.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
-import type { ActorDefinition, ActorOptions } from './actor.js';
+import type { ActorDefinition, ActorOptions } from './actor-types.js';
 import { StateFormat } from './state-format.js';
 
 type Code = (...args: unknown[]) => unknown;
@@ -33,6 +34,7 @@ export interface Handler {
 /** The checked definition of a kind of actors. */
 export class ActorKind {
   readonly definedAt = lineOfCaller();
+  readonly [definedBy]: Arguments;
   readonly state: StateFormat;
   readonly maps: string[];
   readonly messages: Map<string, Handler>;
@@ -60,6 +62,7 @@ export class ActorKind {
       ...options
     } = definition;
     checkString(name, 'the name of a kind');
+    this[definedBy] = ['actor', definition];
     this.state = new StateFormat(state, version, migrations);
     this.maps = Object.keys(maps ?? {});
     this.messages = handlersOf(on, schemas);

@@ -1,9 +1,8 @@
-import { Rejection } from '../errors.js';
 import { validate } from '../schema.js';
 import { runInScope } from '../scope.js';
-import { describeError } from '../source-lines.js';
 import { refuseOrWarn, type Site, warnAt } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
+import { resultOfError } from '../worker/failures.js';
 import type { Task } from '../worker/task.js';
 import type { ActorKind, Handler } from './actor-kind.js';
 import { LateChanges } from './late-changes.js';
@@ -55,11 +54,8 @@ export class ActorTask {
         const { state, cleared } = kind.state.parse(this.#state, this.#version, site);
         turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at), handler.code);
         const late = !query && this.#isWatched(handler) ? new LateChanges(state) : undefined;
-        let result = invoke(handler, turn, input);
-        if (isThenable(result)) {
-          handler.awaits = true;
-          result = await result;
-        }
+        let result = this.#runHandler(message, handler, turn, input);
+        if (isThenable(result)) result = await result;
         if (!task.isAborted) this.#succeed(turn, result, cleared, site);
         if (late && turn.hasSucceeded) late.watch(turn);
       } catch (error) {
@@ -68,6 +64,16 @@ export class ActorTask {
         if (turn) turn.isOpen = false;
       }
     }
+  }
+
+  #runHandler({ type, answers }: MessageFields, handler: Handler, turn: TurnRecorder, input: unknown): unknown {
+    const { hooks, isolate } = this.task.host;
+    const code = () => invoke(handler, turn, input);
+    if (!hooks) return isolate(code);
+    const { of, self, attempts, traceparent } = turn;
+    const name = answers === undefined ? type : handlerOfAsk(answers);
+    const info = { type: of, actor: self, name, message: input, attempts, isReplay: false, traceparent };
+    return isolate(() => hooks.around(info, code));
   }
 
   #isWatched(handler: Handler): boolean {
@@ -135,20 +141,18 @@ export class ActorTask {
   }
 
   #fail(at: number, error: unknown, handler?: Handler): void {
-    if (error instanceof Rejection) {
-      this.task.result({ at, verdict: 'rejected', reason: error.message }, at >= this.#messages.length - 1);
-      return;
-    }
-    const reason = describeError(error, handler?.code);
-    this.task.log(`'${this.#messages[at]?.type ?? 'index'}' failed: ${reason}`);
-    this.task.result({ at, verdict: 'failed', reason });
+    const result = resultOfError(this.task, `'${this.#messages[at]?.type ?? 'index'}'`, error, handler?.code);
+    this.task.result({ at, ...result }, result.verdict === 'failed' || at >= this.#messages.length - 1);
   }
 }
 
-function invoke({ code, owner, awaits }: Handler, turn: TurnRecorder, input: unknown): unknown {
-  return runInScope(turn, awaits, () =>
+function invoke(handler: Handler, turn: TurnRecorder, input: unknown): unknown {
+  const { code, owner, awaits } = handler;
+  const result = runInScope(turn, awaits, () =>
     turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
   );
+  handler.awaits ||= isThenable(result);
+  return result;
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

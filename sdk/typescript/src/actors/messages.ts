@@ -1,6 +1,7 @@
 // Decodes the messages of a task into the inputs of handlers.
 
 import { isUtf8 } from 'node:buffer';
+import { decodeReason } from '../error-details.js';
 import { reject } from '../errors.js';
 import { losesDigits } from '../exact-numbers.js';
 import { isMissing, missingValue, type Reader, standsForMissing } from '../missing-message.js';
@@ -21,9 +22,12 @@ export function handlerOfAsk(id: string): string {
 export function inputOf(task: Item, message: MessageFields, reader: Reader = {}, site?: Site): unknown {
   const { answers: id, type } = message;
   if (id === undefined) return bodyOf(task, message, reader, site);
-  const failure = (reason: string, timedOut: boolean): Answer => ({ id, ok: false, reason, timedOut });
-  if (type === 'posthorn.due') return failure('no reply came in time', true);
-  if (type === 'posthorn.error') return failure(String(bodyOf(task, message)), false);
+  if (type === 'posthorn.due')
+    return { id, ok: false, reason: 'no reply came in time', timedOut: true } satisfies Answer;
+  if (type === 'posthorn.error') {
+    const { text, detail } = decodeReason(String(bodyOf(task, message)));
+    return { id, ok: false, reason: text, timedOut: false, ...(detail && { detail }) } satisfies Answer;
+  }
   return { id, ok: true, value: type === 'posthorn.done' ? undefined : bodyOf(task, message) } satisfies Answer;
 }
 

@@ -1,11 +1,14 @@
 import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, milliseconds, timeLimit } from '../duration.js';
+import { type ErrorDetail, encodeReason } from '../error-details.js';
 import { handled } from '../errors.js';
 import { resultJson } from '../json.js';
-import { addressOf, type Kind, outgoing, type PublishOptions, publication, stub } from '../kind.js';
+import { addressOf, type Kind, outgoing, type PublishOptions, publication, sender, stub } from '../kind.js';
 import type { Scope } from '../scope.js';
 import { lineOfCaller, type UserFunction } from '../source-lines.js';
 import { refuseOrWarn, warnAt } from '../strict.js';
+import { lackOf, release05 } from '../wire/features.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
@@ -111,13 +114,17 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     return this.#maps;
   }
 
-  send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown): S {
-    if (typeof to !== 'string') return stub((type, body) => this.send(addressOf(to, idOrType as string), type, body));
+  send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown, options?: DelayOptions): S {
+    if (typeof to !== 'string') return sender(to, idOrType as string, message, (...args) => this.send(...args));
+    const delay = delayOf(options);
+    if (delay && !this.host.hasFeature(release05)) throw new Error(`a send has a delay, but ${lackOf(release05)}`);
     const { type, body } = outgoing(to, idOrType, message, this);
-    return this.record({ do: 'send', to, type }, body) as S;
+    return this.record({ do: 'send', to, type, delay }, body) as S;
   }
 
-  ask<S>(kind: Kind, id: string, { within, onReply }: { within: Duration; onReply: string }): S {
+  ask<S>(kind: Kind, id: string, options: { within: Duration; onReply: string }): S {
+    const { within, onReply } = options;
+    checkNoDelay(options, 'an ask');
     if (!this.#kind.replies.has(onReply))
       throw new TypeError(`the kind '${this.#kind.name}' has no '${onReply}' in its replies`);
     if (within === undefined) throw new TypeError("an ask needs the option 'within'");
@@ -130,6 +137,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void {
+    checkNoDelay(options, 'a publish');
     const { type, body } = publication(exchange, routingKey, message, options?.type, this);
     this.record({ do: 'publish', exchange, routingKey, type }, body);
   }
@@ -143,8 +151,9 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply', this));
   }
 
-  replyError(caller: Deferred, reason: string): void {
-    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller, error: String(reason) });
+  replyError(caller: Deferred, reason: string, detail?: ErrorDetail): void {
+    if (checkString(caller, 'the caller'))
+      this.record({ do: 'reply', caller, error: encodeReason(String(reason), detail) });
   }
 
   remind<S>(self: Kind, name: string, when: ReminderTime): S {

@@ -1,4 +1,6 @@
+import type { DelayOptions } from '../delay.js';
 import type { Duration } from '../duration.js';
+import type { ErrorDetail } from '../error-details.js';
 import type { Arguments, Kind, PublishOptions, Sender } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { ActorMap, MapOf, ReadonlyActorMap } from './maps.js';
@@ -8,7 +10,8 @@ export type Deferred<T = unknown> = string & { readonly '~reply': [T] };
 
 /** The outcome of `turn.ask`. `id` is what that call returned. */
 export type Answer<T = unknown> =
-  { id: string; ok: true; value: T } | { id: string; ok: false; reason: string; timedOut: boolean };
+  | { id: string; ok: true; value: T }
+  | { id: string; ok: false; reason: string; timedOut: boolean; detail?: ErrorDetail };
 
 /** When a reminder is due. `cron` is in UTC, such as `"30 3 * * 1-5"`. */
 export type ReminderTime =
@@ -60,11 +63,11 @@ export interface Turn<State = object, Maps = unknown, Replies extends string = n
   readonly maps: { readonly [K in keyof Maps]: ActorMap<ValueOf<Maps[K]>> };
 
   /** Sends to an actor, or starts a run: `turn.send(stock, 'lamp').add({ count: 1 })`. */
-  send<M>(kind: Kind<M>, id: string): Sender<M>;
+  send<M>(kind: Kind<M>, id: string, options?: DelayOptions): Sender<M>;
   /** Sends a signal to the run `kind/id`. */
-  send<T>(to: string, signal: Signal<unknown, T>, ...message: Arguments<NoInfer<T>>): void;
+  send<T>(to: string, signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: DelayOptions]>): void;
   /** Sends to a queue or an actor by its name. */
-  send(to: string, type: string, message?: unknown): void;
+  send(to: string, type: string, message?: unknown, options?: DelayOptions): void;
 
   /**
    * Sends a request, and returns its id. The outcome is a later turn of the handler `onReply` in `replies`.
@@ -82,7 +85,7 @@ export interface Turn<State = object, Maps = unknown, Replies extends string = n
   /** Replies to a deferred caller, which may have gone. */
   reply<T>(caller: Deferred<T>, value: NoInfer<T>): void;
   /** Fails the call of a deferred caller. */
-  replyError(caller: Deferred, reason: string): void;
+  replyError(caller: Deferred, reason: string, detail?: ErrorDetail): void;
 
   /**
    * Sets a durable reminder, which replaces one of the same name. `self` is this actor's own kind.

@@ -1,7 +1,10 @@
 import { createReadStream } from 'node:fs';
 import { checkNoOthers } from '../arguments.js';
-import { Client } from '../client/client.js';
+import type { Client } from '../client/client.js';
+import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
+import { logToStderr } from '../log.js';
+import { ownKind } from '../own-kind.js';
 import { isStrict } from '../strict.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
@@ -12,7 +15,7 @@ import { DeployReport, type VersionUse } from './report.js';
 /** A client or a test node stands for its open runs. The file `-` is the standard input. */
 export type RunSource = Client | { file: string } | { text: string };
 
-export interface CheckOptions {
+export interface CheckOptions extends HookOptions {
   /** Checks the code as a strict service, and fails for each warning. Default: true if `POSTHORN_STRICT` is 1. */
   strict?: boolean;
 }
@@ -29,12 +32,12 @@ export async function checkRuns(
   source: RunSource,
   options: CheckOptions = {},
 ): Promise<DeployReport> {
-  const { strict, ...others } = options;
+  const { strict, hooks, ...others } = options;
   checkNoOthers(others, 'checkRuns');
-  const checker = new Checker(kinds, isStrict({ strict }));
+  const checker = new Checker(kinds, isStrict({ strict }), Hooks.of(options, logToStderr));
   try {
     if (checker.workflows.size === 0) throw new Error('the code has no workflow to check');
-    const runs = source instanceof Client ? openRuns(source, checker.workflows.keys()) : readExport(linesOf(source));
+    const runs = 'search' in source ? openRuns(source, checker.workflows.keys()) : readExport(linesOf(source));
     for await (const run of runs) await checker.add(run);
   } catch (error) {
     return checker.finish((error as Error).message);
@@ -64,8 +67,9 @@ class Checker {
   constructor(
     kinds: readonly Kind[],
     private readonly strict: boolean,
+    private readonly hooks: Hooks | undefined,
   ) {
-    for (const kind of kinds) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
+    for (const kind of kinds.map(ownKind)) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
   }
 
   async add(run: ExportedRun): Promise<void> {
@@ -76,7 +80,7 @@ class Checker {
     if (!workflow) return skip(`the code has no workflow '${kind}'`);
     if (typeof run.entries[0]?.json !== 'string')
       return skip('it is a run of a C++ program: check it with that program');
-    const { stopReason, warnings, versions } = await checkReplay(workflow, run, this.strict);
+    const { stopReason, warnings, versions } = await checkReplay(workflow, run, this.strict, this.hooks);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
     const findingOf = (reason: string) => ({ run: run.name, reason: oneLine(reason) });
     const reason = stopReason ?? (this.strict ? warnings[0] : undefined);

@@ -35,9 +35,14 @@ export async function checkInsteadOfServing(
   return new Promise(() => {});
 }
 
-async function reportFor(kinds: readonly Kind[], options: ConnectOptions, strict: boolean): Promise<DeployReport> {
+async function reportFor(
+  kinds: readonly Kind[],
+  { hooks, ...options }: ConnectOptions,
+  strict: boolean,
+): Promise<DeployReport> {
   const { file, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
   return checkRuns(kinds, file === undefined ? await connect(url === undefined ? options : { url }) : { file }, {
     strict,
+    hooks,
   });
 }

@@ -1,7 +1,7 @@
 import type { Client } from '../client/client.js';
 import { PosthornError } from '../errors.js';
 import { remote } from '../kind.js';
-import type { Workflow } from '../workflows/workflow.js';
+import type { Workflow } from '../workflows/workflow-types.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
 
 /** Runs move through these in this order. A retry or a reset returns a run to the first. */

@@ -1,4 +1,5 @@
 import { realEnvironment } from '../environment.js';
+import type { Hooks } from '../hooks.js';
 import { withLine } from '../source-lines.js';
 import type { TaskHost } from '../worker/task.js';
 import { diagnose, isSuspect } from '../workflows/diagnosis.js';
@@ -16,10 +17,11 @@ export interface Verdict {
 const warningsMax = 10;
 
 /** This host has no connection, so a replay cannot reach a node. */
-const offline: Omit<TaskHost, 'strict' | 'warn'> = {
+const offline: Omit<TaskHost, 'strict' | 'warn' | 'hooks' | 'isolate'> = {
   bodyMax: 16 << 20,
   environment: realEnvironment,
   hangPolicy: { isWatched: true, exits: false },
+  hasFeature: () => true,
   log() {},
   send() {},
   mayStartFunction: () => false,
@@ -28,12 +30,13 @@ const offline: Omit<TaskHost, 'strict' | 'warn'> = {
 };
 
 /** Replays a history as a worker would, and runs none of its step functions. */
-export async function checkReplay(program: Program, run: History, strict: boolean): Promise<Verdict> {
+export async function checkReplay(program: Program, run: History, strict: boolean, hooks?: Hooks): Promise<Verdict> {
   const history = historyForCode(run.entries);
   const guards = history.filter(entry => entry.kind === 'version');
   const warnings = new Set<string>();
   const warn = (_: string, text: string) => void (warnings.size < warningsMax && warnings.add(text));
-  const execution = new Execution(program, run.name, history, { ...offline, strict, warn });
+  const host = { ...offline, strict, warn, hooks, isolate: realEnvironment.captureContext() };
+  const execution = new Execution(program, run.name, history, host);
   execution.onDoubt = text => warn('', withLine(text, program.definedAt));
   await execution.replay();
   const versions = new Map(execution.versions);

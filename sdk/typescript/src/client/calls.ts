@@ -1,12 +1,18 @@
-import { checkInteger } from '../arguments.js';
+import { checkInteger, checkString } from '../arguments.js';
+import { captureContext } from '../async-context.js';
+import type { DelayOptions } from '../delay.js';
 import { type Duration, timeLimit } from '../duration.js';
 import type { Environment } from '../environment.js';
+import { decodeReason } from '../error-details.js';
 import { type ErrorCode, handled, PosthornError } from '../errors.js';
+import { type HookOptions, Hooks } from '../hooks.js';
 import { fromJson } from '../json.js';
+import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
-import { checkControls, checkFeature, deadlines, features, needsControls } from '../wire/features.js';
+import { checkControls, checkFeature, deadlines, features, needsControls, release05 } from '../wire/features.js';
 import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
+import { hookInfoOf } from './call-hooks.js';
 import { Deduplication } from './deduplication.js';
 
 export interface WaitOptions {
@@ -23,6 +29,8 @@ export interface CallOptions extends WaitOptions {
   key?: string;
 }
 
+export interface SendOptions extends CallOptions, DelayOptions {}
+
 export interface RequestOptions extends CallOptions {
   /**
    * The actor drops the call unless its turn begins within this time. The call then fails with `dropped`.
@@ -31,7 +39,7 @@ export interface RequestOptions extends CallOptions {
   deadline?: Duration;
 }
 
-export interface ClientOptions {
+export interface ClientOptions extends HookOptions {
   /** Refuses a message that would arrive changed, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
   strict?: boolean;
   /** The default timeout of a call. Default: 60 s. */
@@ -54,6 +62,7 @@ interface OpenCall {
   readonly nature: Nature;
   readonly item: Item;
   readonly size: number;
+  readonly isDelayed: boolean;
   readonly timeout: number;
   /** The end of the timeout. */
   readonly endsAt: number;
@@ -82,6 +91,10 @@ export class Calls {
   readonly #deadline: number;
   readonly #countMax: number;
   readonly #sizeMax: number;
+  readonly #hooks: Hooks | undefined;
+  /** The connection must not belong to the trace or the context of the call that opens it. */
+  readonly #context = captureContext();
+  #disconnectsWhenIdle = false;
   #size = 0;
   #lastId = 0;
   #ready: Pending | undefined;
@@ -93,12 +106,13 @@ export class Calls {
 
   constructor(
     private readonly transport: Transport,
-    options: ClientOptions,
+    options: ClientOptions & { log?: Log },
     readonly environment: Environment,
     /** The calls are those of a worker, and so pass a memory alarm. */
     private readonly isOfWorker = false,
   ) {
     this.#deduplication = new Deduplication(environment.uuid().replaceAll('-', ''));
+    this.#hooks = Hooks.of(options, options.log ?? logToStderr);
     this.#timeout = timeoutOf(options.timeout ?? '60s');
     this.#deadline = timeoutOf(options.deadline ?? Number.POSITIVE_INFINITY);
     this.#countMax = checkInteger(options.openCallsMax ?? 100_000, "'openCallsMax'");
@@ -110,16 +124,32 @@ export class Calls {
     if (!this.#ready) {
       this.#ready = new Pending();
       handled(this.#ready.promise);
-      this.transport.open(
-        { t: 'hello', features },
-        { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
+      this.#context(() =>
+        this.transport.open(
+          { t: 'hello', features },
+          { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
+        ),
       );
     }
     return this.#ready.promise;
   }
 
   /** Takes over `item`, and resolves with the decoded reply. */
-  make(item: Item, nature: Nature, { timeout: given, signal }: WaitOptions, deadline?: Deadline): Promise<unknown> {
+  make(item: Item, nature: Nature, options: SendOptions, deadline?: Deadline): Promise<unknown> {
+    const info = this.#hooks && hookInfoOf(item);
+    if (!info) return this.#make(item, nature, options, deadline);
+    return this.#hooks!.around(info, () => {
+      item.traceparent = info.traceparent === undefined ? undefined : checkString(info.traceparent, "'traceparent'");
+      return this.#make(item, nature, options, deadline);
+    });
+  }
+
+  #make(
+    item: Item,
+    nature: Nature,
+    { timeout: given, signal, delay }: SendOptions,
+    deadline?: Deadline,
+  ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timeout = given === undefined ? this.#timeout : timeoutOf(given);
       const beginWithin = deadline === 'default' ? this.#deadline : timeoutOf(deadline ?? Number.POSITIVE_INFINITY);
@@ -135,6 +165,7 @@ export class Calls {
         nature,
         item,
         size,
+        isDelayed: Boolean(delay),
         timeout,
         endsAt: now + timeout,
         beginBy: now + beginWithin,
@@ -164,6 +195,12 @@ export class Calls {
     return this.transport.close();
   }
 
+  /** From now on, the client has a connection only while a call is open. So it does not keep the process alive. */
+  disconnectWhenIdle(): void {
+    this.#disconnectsWhenIdle = true;
+    this.sweep();
+  }
+
   /** Ends the calls whose time is over, and repeats those that the node could not make. */
   sweep(): void {
     const now = this.environment.now();
@@ -171,6 +208,13 @@ export class Calls {
       if (call.isAbandoned) continue;
       if (now >= call.endsAt) this.#abandon(call, timeoutError(call, this.#outage ?? call.lastFailure));
       else if (!call.isSent) this.#send(call, call.endsAt - now);
+    }
+    if (this.#disconnectsWhenIdle && this.#ready && [...this.#open.values()].every(call => call.isAbandoned)) {
+      const error = new PosthornError('closed', 'the worker has stopped');
+      this.#lost(error, false);
+      this.#ready.reject(error);
+      this.#ready = undefined;
+      void this.transport.close();
     }
     if (this.#open.size > 0) return;
     clearInterval(this.#sweeper);
@@ -215,6 +259,7 @@ export class Calls {
     if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
     try {
       if (needsControls(item)) checkControls(this.#welcome);
+      if (call.isDelayed) checkFeature(this.#welcome, release05);
       if (Number.isFinite(call.beginBy)) {
         checkFeature(this.#welcome, deadlines);
         item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);
@@ -314,8 +359,10 @@ function decodeReply(reply: Item): unknown {
   switch (reply.type) {
     case 'posthorn.done':
       return undefined;
-    case 'posthorn.error':
-      throw new PosthornError('rejected', String(bodyOf(reply)));
+    case 'posthorn.error': {
+      const { text, detail } = decodeReason(String(bodyOf(reply)));
+      throw new PosthornError('rejected', text, detail);
+    }
     case 'posthorn.conflict':
       throw new PosthornError('conflict', 'the idempotency key was already used for another message');
     default:

@@ -2,6 +2,7 @@
 
 import { ActorKind } from '../actors/actor-kind.js';
 import { checkInteger } from '../arguments.js';
+import { checkNoDelay } from '../delay.js';
 import { realEnvironment } from '../environment.js';
 import type { Stored } from '../json.js';
 import {
@@ -14,19 +15,20 @@ import {
   type Sender,
   stub,
 } from '../kind.js';
+import { ownKind } from '../own-kind.js';
 import type { Strictness } from '../strict.js';
 import { clientStrictness } from '../warnings.js';
 import type { Transport } from '../wire/transport.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
-import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
+import type { Workflow } from '../workflows/workflow-types.js';
 import {
-  type CallOptions,
   Calls,
   type ClientOptions,
   type Nature,
   type RequestOptions,
+  type SendOptions,
   type WaitOptions,
 } from './calls.js';
 import { Jobs } from './jobs.js';
@@ -87,24 +89,26 @@ export class Client {
   query<Q>(kind: Kind<unknown, Q>, id: string): Caller<Q, WaitOptions> {
     const to = addressOf(kind, id);
     return stub((type, message, options) => {
-      if (kind instanceof ActorKind && !kind.queries.has(type))
+      const own = ownKind(kind);
+      if (own instanceof ActorKind && !own.queries.has(type))
         throw new TypeError(`the kind '${kind.name}' has no query '${type}'`);
       return this.#requests.request(this.#requests.encode(to, type, message), 'query', options);
     });
   }
 
   /** Sends a message, and resolves when it is durable: `send(stock, 'lamp').add({ count: 5 })`. */
-  send<M>(kind: Kind<M>, id: string): Sender<M, Promise<void>, [options?: CallOptions]>;
+  send<M>(kind: Kind<M>, id: string, options?: SendOptions): Sender<M, Promise<void>, [options?: SendOptions]>;
   /** Sends to a queue or an actor by its name. A queue may get the message twice after a reconnect. */
-  send(to: string, type: string, message?: unknown, options?: CallOptions): Promise<void>;
-  send(target: Kind | string, idOrType: string, message?: unknown, options?: CallOptions): unknown {
+  send(to: string, type: string, message?: unknown, options?: SendOptions): Promise<void>;
+  send(target: Kind | string, idOrType: string, message?: unknown, options?: SendOptions): unknown {
     const requests = this.#requests;
     if (typeof target === 'string')
       return requests.send(requests.encode(target, idOrType, message, options), 'change', options);
     const to = addressOf(target, idOrType);
-    return stub((type, body, given) =>
-      requests.send(requests.encode(to, type, body, given), natureOf(target, type), given),
-    );
+    return stub((type, body, own: SendOptions | undefined) => {
+      const all = message ? { ...(message as SendOptions), ...own } : own;
+      return requests.send(requests.encode(to, type, body, all), natureOf(target, type), all);
+    });
   }
 
   /** Publishes JSON to an exchange, and resolves when it is durable. It may arrive twice after a reconnect. */
@@ -163,7 +167,7 @@ export class Client {
     id: string,
     input: NoInfer<I>,
     update: Update<unknown, R, T>,
-    ...args: Arguments<NoInfer<T>, [options?: StartOptions]>
+    ...args: Arguments<NoInfer<T>, [options?: Omit<StartOptions, 'delay'>]>
   ): Promise<Stored<R>>;
   updateWithStart(
     workflow: Workflow,
@@ -173,6 +177,7 @@ export class Client {
     body?: unknown,
     options?: StartOptions,
   ): Promise<unknown> {
+    checkNoDelay(options, '`updateWithStart`');
     return requestStart(this.#requests, { workflow, id, input, message: { type, body } }, options);
   }
 
@@ -215,7 +220,8 @@ export class Client {
   }
 }
 
-function natureOf(kind: Kind, type: string): Nature {
+function natureOf(given: Kind, type: string): Nature {
+  const kind = ownKind(given);
   if (kind instanceof ActorKind) return kind.queries.has(type) ? 'query' : 'change';
   if (kind instanceof WorkflowKind && type === 'progress') return 'query';
   return kind instanceof WorkflowKind && type === 'start' && kind.reuse !== 'new' ? 'idempotent' : 'change';

@@ -4,7 +4,7 @@ import { PosthornError } from '../errors.js';
 import { fromJson } from '../json.js';
 import type { Arguments } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
-import type { Workflow } from '../workflows/workflow.js';
+import type { Workflow } from '../workflows/workflow-types.js';
 import type { Calls, WaitOptions } from './calls.js';
 import { type Requests, refuseInvalid } from './requests.js';
 import { type PagingOptions, type RunFilter, splitFilter } from './search.js';

@@ -1,4 +1,5 @@
 import { checkNoOthers, checkString } from '../arguments.js';
+import { delayOf } from '../delay.js';
 import { PosthornError, Rejection } from '../errors.js';
 import { fromJson, portableJson } from '../json.js';
 import { type Outgoing, outgoing, type PublishOptions, publication } from '../kind.js';
@@ -6,7 +7,7 @@ import { missingJson } from '../missing-message.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
 import type { Strictness } from '../strict.js';
-import type { CallOptions, Calls, Deadline, Nature, RequestOptions, WaitOptions } from './calls.js';
+import type { CallOptions, Calls, Deadline, Nature, RequestOptions, SendOptions, WaitOptions } from './calls.js';
 
 const advice = {
   turn: 'inside a turn, a client can only query: use turn.send, turn.ask or turn.publish',
@@ -40,9 +41,37 @@ export class Requests {
     return this.calls.make(item, nature, options, deadline) as Promise<T>;
   }
 
-  send({ to, type, body }: Outgoing, nature: Nature, options: CallOptions = {}): Promise<void> {
-    const item = { t: 'call', do: 'send', to, type, key: options.key, traceparent: check(options), body: 0, b: [body] };
-    return this.calls.make(item, nature, options) as Promise<void>;
+  send({ to, type, body }: Outgoing, nature: Nature, { delay: given, ...options }: SendOptions = {}): Promise<void> {
+    const delay = delayOf({ delay: given });
+    const item = {
+      t: 'call',
+      do: 'send',
+      to,
+      type,
+      key: options.key,
+      traceparent: check(options),
+      delay,
+      body: 0,
+      b: [body],
+    };
+    return this.calls.make(item, nature, delay ? { ...options, delay } : options) as Promise<void>;
+  }
+
+  /** Requests the start of a run. `fields` are the members of its body, in JSON. */
+  start<T>(to: string, fields: string[], { delay: given, ...options }: SendOptions): Promise<T> {
+    const delay = delayOf({ delay: given });
+    const body = `{${fields.join()}${delay ? `,"delay":${delay}` : ''}}`;
+    const item = {
+      t: 'call',
+      do: 'request',
+      to,
+      type: 'posthorn.start',
+      key: options.key,
+      traceparent: check(options),
+      body: 0,
+      b: [body],
+    };
+    return this.calls.make(item, 'change', { ...options, delay }) as Promise<T>;
   }
 
   publish(
@@ -90,6 +119,7 @@ function check({ key, timeout, signal, traceparent, ...others }: CallOptions, is
   const scope = currentScope();
   if (scope && !(isQuery && scope.of === 'turn')) throw new Error(advice[scope.of]);
   if ('deadline' in others) throw new TypeError("the option 'deadline' applies only to `call` of an actor");
+  if ('delay' in others) throw new TypeError("the option 'delay' applies only to a send, a signal or a start");
   checkNoOthers(others, 'a call');
   if (key !== undefined && checkString(key, 'the key') === '') throw new TypeError('the key must not be empty');
   return traceparent === undefined ? scope?.traceparent : checkString(traceparent, "'traceparent'");

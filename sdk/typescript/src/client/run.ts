@@ -3,7 +3,7 @@ import type { Stored } from '../json.js';
 import { type Arguments, outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
-import type { CallOptions, Nature, WaitOptions } from './calls.js';
+import type { CallOptions, Nature, SendOptions, WaitOptions } from './calls.js';
 import { exportHistory } from './history-export.js';
 import { type Requests, refuseInvalid } from './requests.js';
 
@@ -36,6 +36,8 @@ export interface RunDescription {
   /** Why the run has stopped, or what needs an operator. */
   problem: string | null;
   started_at: number | null;
+  /** When the code of a delayed run begins, while it waits for that. Nodes of version 0.4 lack it. */
+  begins_at?: number | null;
   ended_at: number | null;
   retries: number;
   resets: number;
@@ -113,8 +115,8 @@ export class Run<Result = unknown, Progress = unknown> {
   }
 
   /** Sends a signal, and resolves when it is durable. The run keeps it until its code waits for it. */
-  signal<T>(signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: CallOptions]>): Promise<void>;
-  signal(signal: Signal, value?: unknown, options?: CallOptions): Promise<void> {
+  signal<T>(signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: SendOptions]>): Promise<void>;
+  signal(signal: Signal, value?: unknown, options?: SendOptions): Promise<void> {
     const message = this.#requests.encode(this.name, signal, value, options);
     return refuseInvalid(signal.schema, message, 'signal') ?? this.#requests.send(message, 'change', options);
   }

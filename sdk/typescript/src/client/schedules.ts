@@ -2,7 +2,7 @@ import { checkNoOthers, checkString } from '../arguments.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { PosthornError } from '../errors.js';
 import type { Signal } from '../workflows/signal.js';
-import type { Workflow } from '../workflows/workflow.js';
+import type { Workflow } from '../workflows/workflow-types.js';
 import type { CallOptions, WaitOptions } from './calls.js';
 import type { Requests } from './requests.js';
 

@@ -1,13 +1,14 @@
 import { addressOf } from '../kind.js';
+import { ownKind } from '../own-kind.js';
 import { checkReuse, type IdReuse } from '../workflows/id-reuse.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
-import type { Workflow } from '../workflows/workflow.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
-import type { CallOptions } from './calls.js';
+import type { Workflow } from '../workflows/workflow-types.js';
+import type { SendOptions } from './calls.js';
 import { type Requests, refuseInvalid } from './requests.js';
 
-export interface StartOptions extends CallOptions {
+export interface StartOptions extends SendOptions {
   /** Applies if the id already has a run. Default: the policy of the workflow. */
   reuse?: IdReuse;
 }
@@ -26,6 +27,7 @@ export function requestStart<T>(
   { reuse, ...options }: StartOptions = {},
 ): Promise<T> {
   const to = addressOf(workflow, id);
+  const kind = ownKind(workflow);
   const start = requests.encode(to, 'start', input, options);
   const signal = message && requests.encode(to, message.type, message.body, options);
   // The parts are already JSON, and may be large.
@@ -33,8 +35,8 @@ export function requestStart<T>(
   if (checkReuse(reuse)) fields.push(`"reuse":"${reuse}"`);
   if (signal) fields.push(`"signal":{"type":${JSON.stringify(signal.type)},"body":${signal.body}}`);
   return (
-    refuseInvalid(workflow instanceof WorkflowKind ? workflow.schema : undefined, start, 'input') ??
+    refuseInvalid(kind instanceof WorkflowKind ? kind.schema : undefined, start, 'input') ??
     (signal && refuseInvalid(message.type.schema, signal, message.type.kind ?? 'signal')) ??
-    requests.request({ to, type: 'posthorn.start', body: `{${fields.join()}}` }, 'change', options)
+    requests.start(to, fields, options)
   );
 }

@@ -46,6 +46,7 @@ export class Network {
       now: () => this.simulation.clock.now,
       patience: limits.patience,
       waitFor: promise => this.simulation.wait(promise),
+      captureContext: () => this.simulation.isolate,
       ...seeded(seed),
     };
   }

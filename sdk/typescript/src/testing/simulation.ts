@@ -1,6 +1,7 @@
 // Decides what runs next: a task, the nodes, the test, or the clock. Only one of them runs at a time, so a seed repeats.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { captureContext, type Isolate } from '../async-context.js';
 import { PosthornError } from '../errors.js';
 import { Pending } from '../pending.js';
 import type { Item } from '../wire/items.js';
@@ -34,6 +35,8 @@ const currentTask = new AsyncLocalStorage<TaskState>();
 
 export class Simulation {
   readonly clock = new VirtualClock();
+  /** The context of the call of `testNode`. */
+  readonly #context = captureContext();
   readonly #server = new ServerProcess();
   readonly #events: (() => void)[] = [];
   readonly #waits = new Set<TestWait>();
@@ -76,6 +79,12 @@ export class Simulation {
     this.#running = task;
     currentTask.run(task, code);
   }
+
+  /** The new context still belongs to the running task. */
+  readonly isolate: Isolate = code => {
+    const task = currentTask.getStore();
+    return this.#context(task ? () => currentTask.run(task, code) : code);
+  };
 
   /** Lets everything else run while the caller, a task or the test, waits for the promise. */
   wait<T>(promise: Promise<T>, isAdvance = false): Promise<T> {

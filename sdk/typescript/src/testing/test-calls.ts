@@ -1,6 +1,7 @@
 import { Calls, type ClientOptions, type Deadline, type Nature, type WaitOptions } from '../client/calls.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { handled, PosthornError } from '../errors.js';
+import type { Log } from '../log.js';
 import { type Item, textAt } from '../wire/items.js';
 import type { Network } from './network.js';
 import { PipeTransport, retryDelay } from './pipe-transport.js';
@@ -30,9 +31,9 @@ export class TestCalls extends Calls {
   constructor(
     private readonly network: Network,
     readonly pipe: CallTransport,
-    { timeout = '60s' }: ClientOptions,
+    { timeout = '60s', hooks, log }: ClientOptions & { log?: Log },
   ) {
-    super(pipe, { timeout }, network.environment);
+    super(pipe, { timeout, hooks, log }, network.environment);
     this.#timeout = timeout;
     pipe.repeatCalls = () => this.sweep();
   }

@@ -64,7 +64,10 @@ export class TestNode extends Client {
     const own = clientStrictness(options);
     // As after `serve`, the client's warnings are problems of a worker.
     const warn = (kind: string, text: string) => ([...workers].at(-1) ?? own).warn(kind, text);
-    super(new TestCalls(network, new CallTransport(network), { timeout }), {}, undefined, { strict: own.strict, warn });
+    super(new TestCalls(network, new CallTransport(network), { ...options, timeout }), {}, undefined, {
+      strict: own.strict,
+      warn,
+    });
     this.#workers = workers;
     this.#network = network;
     this.#simulation = network.simulation;
@@ -265,7 +268,7 @@ export async function testNode(kinds: readonly Kind[], options: TestOptions = {}
   const { seed = 1, nodes = 1, defect, exchanges = {}, queues = [], ...rest } = options;
   const { timeout, waitMax = '10m', patience = '4s', ...worker } = rest;
   const { release, shards = 2, checkReplay = true, log = logToStderr, ...tuning } = worker;
-  const { replicas, concurrency, cache, drainTimeout, strict, ...others } = tuning;
+  const { replicas, concurrency, cache, drainTimeout, strict, hooks, ...others } = tuning;
   checkNoOthers(others, 'testNode');
   const begin = { t: 'begin', seed: checkInteger(seed, "'seed'", 0), nodes: checkInteger(nodes, "'nodes'"), defect };
   const network = new Network(nodes, seed, { waitMax: milliseconds(waitMax), patience: milliseconds(patience) }, log);

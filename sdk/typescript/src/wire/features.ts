@@ -3,6 +3,8 @@ import type { Item, Welcome } from './items.js';
 
 const controls = 'workflow-controls';
 export const deadlines = 'deadlines';
+/** It covers delays, detached children, and the delay of `retry`. */
+export const release05 = 'release-0.5';
 
 /** The features of the protocol that this package names in its `hello`. */
 export const features = [controls, 'activities', 'wait-reasons'];
@@ -18,5 +20,9 @@ export function checkControls(welcome: Welcome): void {
 
 export function checkFeature(welcome: Welcome, feature: string): void {
   if (welcome.features?.includes(feature)) return;
-  throw new PosthornError('refused', `the node lacks the feature '${feature}': upgrade posthornd`);
+  throw new PosthornError('refused', lackOf(feature));
+}
+
+export function lackOf(feature: string): string {
+  return `the node lacks the feature '${feature}': upgrade posthornd`;
 }

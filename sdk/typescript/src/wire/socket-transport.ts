@@ -21,7 +21,7 @@ export class SocketTransport implements Transport {
   readonly #options: ConnectionOptions;
   readonly #urls: URL[];
   readonly #log: Log;
-  readonly #closing = new AbortController();
+  #closing = new AbortController();
   /** The failures since the last `welcome`, so that each is logged once. */
   readonly #failures = new Map<URL, string>();
   #connection: Connection | undefined;
@@ -43,6 +43,8 @@ export class SocketTransport implements Transport {
 
   open(hello: Item, receiver: Receiver): void {
     const { name = process.env.POSTHORN_PROCESS || `${hostname()}:${process.pid}`, connectTimeout } = this.#options;
+    // A client may open its transport again after `close`.
+    this.#closing = new AbortController();
     if (connectTimeout !== undefined) {
       this.#connectTimer = setTimeout(
         () => {
@@ -91,8 +93,9 @@ export class SocketTransport implements Transport {
 
   /** Returns when the connection has ended. */
   async #connect(url: URL, firstAddress: number, hello: Item, receiver: Receiver): Promise<PosthornError> {
+    const { signal } = this.#closing;
     const login = await loginOf(this.#options, url);
-    this.#closing.signal.throwIfAborted();
+    signal.throwIfAborted();
     const socketOptions = { ...tlsOf(this.#options, url), ...addressOptions(firstAddress) };
     const source = async () => (await loginOf(this.#options, url)).token;
     const renewal = hasTokenSource(this.#options, url)

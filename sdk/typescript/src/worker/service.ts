@@ -1,9 +1,10 @@
 import { ActorKind } from '../actors/actor-kind.js';
 import { checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
+import { type DefinedKind, ownKind } from '../own-kind.js';
 import { withLine } from '../source-lines.js';
 import type { Strictness } from '../strict.js';
-import { ActivityKind } from '../workflows/activity-kind.js';
+import { hasPromiseHooks } from '../workflows/promise-hooks.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { releaseOf } from './release.js';
 
@@ -16,22 +17,21 @@ export interface ServiceOptions {
   replicas?: number;
 }
 
-type ServedKind = ActorKind | WorkflowKind | ActivityKind;
-
 /** The kinds that a worker serves, and the manifest that tells the node about them. */
 export class Service {
   readonly release: string;
   readonly manifest: object;
-  readonly #kinds = new Map<string, ServedKind>();
+  readonly #kinds = new Map<string, DefinedKind>();
 
   constructor(
     readonly name: string,
     kinds: readonly Kind[],
     { release, shards, replicas }: ServiceOptions,
   ) {
-    for (const kind of kinds) {
-      if (!(kind instanceof ActorKind || kind instanceof WorkflowKind || kind instanceof ActivityKind)) {
-        throw new TypeError(`'${kind?.name}' cannot be served: it was not made by actor(), workflow() or activity()`);
+    for (const given of kinds) {
+      const kind = ownKind(given);
+      if (!kind) {
+        throw new TypeError(`'${given?.name}' cannot be served: it was not made by actor(), workflow() or activity()`);
       }
       if (this.#kinds.has(kind.name)) throw new TypeError(`the service '${name}' has two kinds named '${kind.name}'`);
       this.#kinds.set(kind.name, kind);
@@ -57,6 +57,8 @@ export class Service {
   /** Refuses or warns of the mistakes that a definition shows before any task. */
   checkDefinitions(host: Strictness): void {
     for (const kind of this.#kinds.values()) {
+      if (kind instanceof WorkflowKind && !hasPromiseHooks())
+        throw new Error(`the workflow '${kind.name}' needs Node.js: this runtime lacks the promise hooks of V8`);
       if (!(kind instanceof ActorKind)) continue;
       const flaw = kind.state.flawOfInitial();
       if (flaw === undefined) continue;
@@ -65,7 +67,7 @@ export class Service {
     }
   }
 
-  kindOf(actor: string): ServedKind | undefined {
+  kindOf(actor: string): DefinedKind | undefined {
     return this.#kinds.get(actor.slice(0, actor.indexOf('/')));
   }
 }

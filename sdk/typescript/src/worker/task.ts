@@ -1,4 +1,6 @@
+import type { Isolate } from '../async-context.js';
 import type { Environment } from '../environment.js';
+import type { Hooks } from '../hooks.js';
 import type { Log } from '../log.js';
 import { Pending } from '../pending.js';
 import type { Site, Strictness } from '../strict.js';
@@ -11,6 +13,10 @@ export interface TaskHost extends Strictness {
   readonly environment: Environment;
   readonly log: Log;
   readonly hangPolicy: HangPolicy;
+  readonly hooks: Hooks | undefined;
+  /** Gives a handler a context of its own, which is derived from that of `serve`. */
+  readonly isolate: Isolate;
+  hasFeature(feature: string): boolean;
   send(item: Item): void;
   /** Returns false if the node may have given up on this connection. No function may start then. */
   mayStartFunction(): boolean;

@@ -2,9 +2,11 @@ import { channel } from 'node:diagnostics_channel';
 import { ActorKind } from '../actors/actor-kind.js';
 import { ActorTask } from '../actors/actor-task.js';
 import { checkInteger, checkNoOthers } from '../arguments.js';
+import type { Isolate } from '../async-context.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { realEnvironment } from '../environment.js';
 import type { PosthornError } from '../errors.js';
+import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
@@ -23,7 +25,7 @@ import type { HangPolicy } from '../workflows/watchdog.js';
 import { Service, type ServiceOptions } from './service.js';
 import { Task, type TaskHost } from './task.js';
 
-export interface WorkerOptions extends ServiceOptions {
+export interface WorkerOptions extends ServiceOptions, HookOptions {
   /** Refuses code that may give a wrong result, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
   strict?: boolean;
   /** How many actors, queries, and steps or calls of each kind may run at once in this process. Default: 1,024 each. */
@@ -53,9 +55,11 @@ export class Worker {
   readonly service: Service;
   readonly cache: ExecutionCache;
   readonly strict: boolean;
+  readonly drainTimeout: number;
   readonly #options: WorkerOptions;
   readonly #warnings: Warnings;
-  readonly #drainTimeout: number;
+  readonly #hooks: Hooks | undefined;
+  readonly #isolate: Isolate;
   readonly #checkReplay: boolean;
   readonly #hangPolicy: HangPolicy;
   readonly #lostAttempts: LostAttempts;
@@ -63,6 +67,8 @@ export class Worker {
   readonly #watchers = new Set<() => void>();
   readonly #closed = new Pending();
   #starting: Pending | undefined;
+  /** While it exists, tasks wait for it. */
+  #gate: Pending | undefined;
   #closing: Promise<void> | undefined;
   /** It exists while there is a connection. */
   #host: TaskHost | undefined;
@@ -79,7 +85,9 @@ export class Worker {
     this.strict = isStrict(options);
     this.#options = options;
     this.#warnings = new Warnings(options.log ?? logToStderr);
-    this.#drainTimeout = Math.min(milliseconds(options.drainTimeout ?? '25s'), 2 ** 31 - 1);
+    this.#hooks = Hooks.of(options, options.log ?? logToStderr);
+    this.#isolate = environment.captureContext();
+    this.drainTimeout = Math.min(milliseconds(options.drainTimeout ?? '25s'), 2 ** 31 - 1);
     this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
     this.#hangPolicy = { isWatched: true, exits: exitsOnHang(options) };
     this.#lostAttempts = new LostAttempts(environment.now);
@@ -103,6 +111,16 @@ export class Worker {
     return starting.promise;
   }
 
+  /** Keeps all tasks from starting until the returned function is called. */
+  holdTasks(): () => void {
+    const gate = new Pending();
+    this.#gate = gate;
+    return () => {
+      this.#gate = undefined;
+      gate.resolve();
+    };
+  }
+
   /** Resolves after `close`. Rejects if a node refuses the worker after its start. */
   get closed(): Promise<void> {
     return this.#closed.promise;
@@ -124,14 +142,14 @@ export class Worker {
   }
 
   /** Takes no new tasks, waits for the open ones, and disconnects. */
-  close(): Promise<void> {
-    this.#closing ??= this.#drain();
+  close(timeout = this.drainTimeout): Promise<void> {
+    this.#closing ??= this.#drain(timeout);
     return this.#closing;
   }
 
-  async #drain(): Promise<void> {
+  async #drain(timeout: number): Promise<void> {
     this.#host?.send({ t: 'drain' });
-    const timer = setTimeout(() => this.#abandonTasks('the worker is stopping'), this.#drainTimeout);
+    const timer = setTimeout(() => this.#abandonTasks('the worker is stopping'), timeout);
     await this.#until(() => this.#tasks.size === 0);
     clearTimeout(timer);
     this.#abandonTasks('the worker is stopping');
@@ -156,6 +174,9 @@ export class Worker {
       log: this.#options.log ?? logToStderr,
       hangPolicy: this.#hangPolicy,
       strict: this.strict,
+      hooks: this.#hooks,
+      isolate: this.#isolate,
+      hasFeature: feature => known?.includes(feature) ?? false,
       warn: (kind, text) => this.warn(kind, text),
       send: item => {
         if (this.#host === host) this.transport.send(item);
@@ -179,7 +200,8 @@ export class Worker {
     if (!this.#host) return;
     const task = new Task(item, this.#host);
     this.#tasks.set(item.grant, task);
-    this.#run(task).then(
+    const ended = this.#gate ? this.#gate.promise.then(() => this.#run(task)) : this.#run(task);
+    ended.then(
       () => task.end(),
       error => failTask(task, error),
     );
@@ -192,11 +214,13 @@ export class Worker {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
         return new ActorTask(kind, task as Task<TurnsItem>, this.#checkReplay).run();
     } else if (kind instanceof ActivityKind) {
-      if (sort === 'call') return this.#lostAttempts.answerOr(task, () => kind.attempt(task));
+      if (sort === 'call') return this.#lostAttempts.answerOr(task, () => this.#isolate(() => kind.attempt(task)));
     } else if (kind) {
       if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
       if (sort === 'step')
-        return this.#lostAttempts.answerOr(task, () => attemptStep(kind, task, this.cache, this.#checkReplay));
+        return this.#lostAttempts.answerOr(task, () =>
+          this.#isolate(() => attemptStep(kind, task, this.cache, this.#checkReplay)),
+        );
     }
     return Promise.reject(new Error(`this worker cannot run a task '${sort}' for '${actor}'`));
   }

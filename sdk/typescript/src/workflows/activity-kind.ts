@@ -1,11 +1,12 @@
 import { inputOf } from '../actors/messages.js';
 import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { type Definition, definition } from '../definition.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema, validate } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { MessageFields, TaskItem } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
-import type { ActivitySettings } from './activity.js';
+import type { ActivitySettings } from './activity-types.js';
 import { reportFailure, runAttempt } from './attempt.js';
 import type { StepContext } from './context.js';
 import { policyOf } from './step-options.js';
@@ -13,19 +14,22 @@ import { policyOf } from './step-options.js';
 /** The checked definition of an activity. */
 export class ActivityKind {
   readonly definedAt = lineOfCaller();
+  readonly [definition]: Definition;
   readonly #schema: Schema | undefined;
   readonly #options: object;
 
   constructor(
     readonly name: string,
     readonly code: (call: StepContext, input: unknown) => unknown,
-    { input, concurrency, deadLetterExchange, ...policy }: ActivitySettings & { input?: Schema },
+    settings: ActivitySettings & { input?: Schema },
   ) {
+    const { input, concurrency, deadLetterExchange, ...policy } = settings;
     const what = `the activity '${checkString(name, 'the name of a kind')}'`;
     const { attempts, retryMin, retryMax, timeout, heartbeatTimeout, ...others } = policy;
     checkFunction(code, what);
     checkNoOthers(others, what);
     if (concurrency !== undefined) checkInteger(concurrency, "'concurrency'");
+    this[definition] = ['activity', code, settings];
     this.#schema = input;
     this.#options = { ...policyOf(name, policy), concurrency, deadLetterExchange };
     definedKinds.set(name, () => input);
@@ -44,7 +48,9 @@ export class ActivityKind {
     try {
       const message = inputOf(item, item, { code, schema: this.#schema }, task.siteOf(definedAt));
       const input = await validate(this.#schema, message, 'input');
-      const result = await runAttempt(task, origin, call => code(call, input));
+      const result = await runAttempt(task, origin, { type: 'activity', name: this.name, message: input }, call =>
+        code(call, input),
+      );
       if (result) task.result(result);
     } catch (error) {
       reportFailure(task, origin, error);

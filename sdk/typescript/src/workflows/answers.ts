@@ -1,3 +1,4 @@
+import { encodeReason } from '../error-details.js';
 import { failureOf } from '../errors.js';
 import { resultJson } from '../json.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
@@ -16,7 +17,8 @@ export function requestOf(execution: Execution, name: string, step: number, inpu
   return {
     input,
     reply: value => answer({ body: resultJson(value, 'the reply') }),
-    refuse: reason => answer({ reason: String(reason || 'the update was refused').slice(0, reasonSizeMax) }),
+    refuse: (reason, detail) =>
+      answer({ reason: encodeReason(String(reason || 'the update was refused'), detail).slice(0, reasonSizeMax) }),
   };
 }
 
@@ -31,7 +33,7 @@ export async function answerAll(next: () => Promise<UpdateRequest>, handle: (inp
     } catch (error) {
       const failure = failureOf(error);
       if (!failure) throw error;
-      request.refuse(failure.message);
+      request.refuse(failure.message, failure.detail);
     }
   }
 }

@@ -1,9 +1,10 @@
 // One attempt of a step's function or of an activity.
 
-import { Rejection } from '../errors.js';
+import type { HookInfo } from '../hooks.js';
 import { fromJson, resultJson, toJson } from '../json.js';
-import { describeError, withLine } from '../source-lines.js';
+import { withLine } from '../source-lines.js';
 import { checkSize, textAt } from '../wire/items.js';
+import { resultOfError } from '../worker/failures.js';
 import type { ResultFields, Task } from '../worker/task.js';
 import type { UndoContext } from './context.js';
 import { afterEventLoop, betweenDeliveries } from './deliveries.js';
@@ -23,6 +24,26 @@ export interface Origin {
  * Throws what the function throws.
  */
 export async function runAttempt(
+  task: Task,
+  origin: Origin,
+  subject: Pick<HookInfo, 'type' | 'name' | 'message'>,
+  code: (context: UndoContext) => unknown,
+): Promise<ResultFields | undefined> {
+  const { hooks } = task.host;
+  if (!hooks) return attempt(task, origin, code);
+  const { actor, attempts = 0, traceparent } = task.item;
+  const info = { ...subject, actor, attempts, isReplay: false, traceparent } as HookInfo;
+  let result: ResultFields | undefined;
+  // A hook may take time, so the checks before the start follow it.
+  await hooks.around(info, async () => {
+    let value: unknown;
+    result = await attempt(task, origin, async context => (value = await code(context)));
+    return value;
+  });
+  return result;
+}
+
+async function attempt(
   task: Task,
   origin: Origin,
   code: (context: UndoContext) => unknown,
@@ -53,10 +74,7 @@ export async function runAttempt(
 }
 
 export function reportFailure(task: Task, { what, definedAt }: Origin, error: unknown): void {
-  const isRejected = error instanceof Rejection;
-  const reason = isRejected ? error.message : describeError(error, definedAt);
-  if (!isRejected && !task.isAborted) task.log(`${what} failed: ${reason}`);
-  task.result({ verdict: isRejected ? 'rejected' : 'failed', reason });
+  task.result(resultOfError(task, what, error, definedAt));
 }
 
 /** A value that cannot be stored is not retried, because another attempt would only repeat the effect. */

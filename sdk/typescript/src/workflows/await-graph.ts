@@ -1,9 +1,9 @@
 // Finds out which code awaits which promise. It takes a stack trace for each promise, so only a diagnosis uses it.
 
 import { createHook } from 'node:async_hooks';
-import { promiseHooks } from 'node:v8';
 import { ownFolders } from '../source-lines.js';
 import { isIo } from './io-watch.js';
+import { promiseHooks } from './promise-hooks.js';
 
 type Frame = NodeJS.CallSite;
 

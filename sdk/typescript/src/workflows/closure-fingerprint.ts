@@ -40,7 +40,7 @@ export function fingerprintOf(code: UserFunction, workflow: UserFunction, partsM
 
 function partsOf(value: object, workflow: UserFunction): unknown[] | undefined {
   if (typeof value === 'function') return partsOfFunction(value as UserFunction, workflow);
-  // A function may read only `id` and `self` of `w`.
+  // A function may use only those members of `w` that are the same in each replay.
   if (value instanceof StepRecorder) return ['w'];
   const prototype = Object.getPrototypeOf(value);
   if (types.isDate(value) && prototype === Date.prototype) return ['date', value.getTime()];

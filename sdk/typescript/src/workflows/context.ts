@@ -1,13 +1,14 @@
+import type { DelayOptions } from '../delay.js';
 import type { Duration, Instant } from '../duration.js';
 import type { Stored } from '../json.js';
 import type { Arguments, Kind, MessageOf, Outgoing, PublishOptions, ReplyOf, Sender } from '../kind.js';
-import type { Activity } from './activity.js';
+import type { Activity } from './activity-types.js';
 import type { Attributes } from './attributes.js';
 import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
 import type { Step } from './step.js';
 import type { Update, UpdateRequest } from './update.js';
-import type { Workflow } from './workflow.js';
+import type { Workflow } from './workflow-types.js';
 
 /** How the node repeats a function that throws anything but `reject`. */
 export interface RetryPolicy {
@@ -68,6 +69,8 @@ export interface ActivityOptions extends AttemptOptions, Deadline {}
 export interface ChildOptions extends Deadline {
   /** Applies if the id already has a run. Default: the policy of the child's workflow. */
   reuse?: IdReuse;
+  /** The child is never cancelled for its parent's sake, and need not be awaited. Default: false. */
+  detached?: boolean;
 }
 
 export interface StepOptions<T = unknown> extends AttemptOptions, Deadline {
@@ -96,6 +99,11 @@ export interface WorkflowContext<Progress = unknown> {
   readonly id: string;
   /** The run's name, `kind/id`. */
   readonly self: string;
+  /** It is true while the code repeats what it has done before. Use it only for logs and metrics. */
+  readonly isReplaying: boolean;
+
+  /** Writes a line to the worker's `log`, unless the run is replaying. */
+  log(text: string): void;
 
   /**
    * Runs a function that may do I/O, retries it, and records its result. The function must not use `w`.
@@ -126,7 +134,7 @@ export interface WorkflowContext<Progress = unknown> {
   /** Calls an activity by its name, with a request of this type. */
   activity<T = unknown>(name: string, type: string, message?: unknown, options?: ActivityOptions): Step<T>;
 
-  /** Runs another workflow. It is cancelled if this run ends first. */
+  /** Runs another workflow. It is cancelled if this run ends first, unless it is `detached`. */
   child<I, R>(
     workflow: Workflow<I, R>,
     id: string,
@@ -135,13 +143,34 @@ export interface WorkflowContext<Progress = unknown> {
   /** Runs another workflow under a unique id. The input cannot be a string, which would be taken for an id. */
   child<I, R>(
     workflow: Workflow<I, R>,
-    ...args: Arguments<Exclude<NoInfer<I>, string>, [options?: Deadline]>
+    ...args: Arguments<Exclude<NoInfer<I>, string>, [options?: Omit<ChildOptions, 'reuse'>]>
   ): Step<Stored<R>>;
 
   /** Waits for the next such signal. Signals that came earlier are kept in order. */
   signal<T>(signal: Signal<T, unknown>): Step<T>;
   /** Waits for the next such signal, and returns `undefined` if none comes in time. */
   signal<T>(signal: Signal<T, unknown>, options: Deadline): Step<T | undefined>;
+
+  /**
+   * Calls the handler for each such signal in order, also for those that came earlier. The handler cannot wait.
+   * Returns a function that removes it.
+   *
+   * @example
+   * w.onSignal(vote, ({ by }) => voters.add(by));
+   */
+  onSignal<T, R>(
+    signal: Signal<T, unknown>,
+    handler: (value: T) => R extends PromiseLike<unknown> ? never : R,
+  ): () => void;
+
+  /**
+   * Waits until the predicate holds, and returns true. Returns false if it does not hold in time.
+   * The predicate is evaluated whenever the code has run. It may only read variables of the workflow.
+   *
+   * @example
+   * const hasQuorum = await w.condition(() => voters.size >= 3, { within: '7d' });
+   */
+  condition(predicate: () => boolean, options?: Deadline): Promise<boolean>;
 
   /** Waits for the next such update, which the code must answer once. Updates that came earlier are kept in order. */
   update<T, R>(update: Update<T, R, unknown>): Step<UpdateRequest<T, R>>;
@@ -175,11 +204,11 @@ export interface WorkflowContext<Progress = unknown> {
   any<S extends readonly Step<unknown>[]>(steps: S): Promise<{ key: number; value: Awaited<S[number]> }>;
 
   /** Sends to an actor once, or starts an independent run, and does not wait. */
-  send<M>(kind: Kind<M>, id: string): Sender<M>;
+  send<M>(kind: Kind<M>, id: string, options?: DelayOptions): Sender<M>;
   /** Sends a signal to the run `kind/id`. */
-  send<T>(to: string, signal: Signal<unknown, T>, ...message: Arguments<NoInfer<T>>): void;
+  send<T>(to: string, signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: DelayOptions]>): void;
   /** Sends to a queue or an actor by its name. */
-  send(to: string, type: string, message?: unknown): void;
+  send(to: string, type: string, message?: unknown, options?: DelayOptions): void;
 
   /** Publishes JSON to an exchange once. */
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void;

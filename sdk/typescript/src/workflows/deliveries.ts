@@ -2,12 +2,13 @@
 // belongs to one execution, and a continuation of I/O or of a timer never does. For the same reason, the watchdog can
 // discard that queue without harm to other code.
 
-import { promiseHooks } from 'node:v8';
+import type { Isolate } from '../async-context.js';
 import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
 import { endIoWatch, onNewPromise } from './io-watch.js';
+import { promiseHooks } from './promise-hooks.js';
 import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
@@ -15,6 +16,7 @@ import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './wat
 export interface Recipient extends Scope {
   readonly name: string;
   readonly host: TaskHost;
+  readonly context: Isolate;
   /** The time for one delivery. */
   readonly timeout: number;
   /** A delivery sets it if the code has started a timer or I/O while a wait was open. */
@@ -123,7 +125,8 @@ function proceed(): void {
       init: hooks.onInitInDelivery,
       settled: hooks.onSettledInDelivery,
     }) as () => void;
-    void resolved.then(() => run(delivery));
+    // The microtask inherits the context, so that interrupted code leaves no scope open.
+    delivery.recipient.context(() => void resolved.then(() => run(delivery)));
   }
 }
 

@@ -1,12 +1,12 @@
 // Finds mistakes in workflow code by running it a second time.
 
-import { promiseHooks } from 'node:v8';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, lineOfFunction, type UserFunction, withDeepStack, withLine } from '../source-lines.js';
 import { AwaitGraph } from './await-graph.js';
 import { Execution, type Program } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
 import { LateValues } from './late-values.js';
+import { promiseHooks } from './promise-hooks.js';
 import type { Effect } from './unawaited.js';
 import { Wait } from './wait.js';
 
@@ -97,11 +97,14 @@ export function isSuspect(execution: Execution): boolean {
 export async function diagnose(execution: Execution): Promise<void> {
   if (execution.ending) await reportOversights(execution);
   else if (execution.firstAwaited) await stopIfAwaitingIo(execution);
+  else if (execution.conditions?.size) execution.stop(describeEndlessConditions(execution));
   else execution.stop(await explainStall(execution));
 }
 
 function openSteps({ open }: Execution): Effect[] {
-  return open.size === 0 ? [] : [...open.values()].filter(step => step instanceof Wait);
+  return open.size === 0
+    ? []
+    : [...open.values()].filter(step => step instanceof Wait).filter(step => !step.spec.detached);
 }
 
 async function graphOf(replay: Execution, play: () => Promise<void>): Promise<AwaitGraph> {
@@ -182,6 +185,15 @@ async function explainStall({ program, name, history, host }: Execution): Promis
   });
   await replay.replay().finally(() => stopHooks());
   return describeStall(program, [...awaits.values()]);
+}
+
+function describeEndlessConditions({ conditions }: Execution): string {
+  const reason =
+    'its code waits for a condition that nothing can change, because no step is open: use `w.onSignal`, or set `within`';
+  return [...conditions!]
+    .slice(0, 5)
+    .map(({ predicate }) => lineOfFunction(predicate))
+    .reduce<string>(withLine, reason);
 }
 
 function describeStall(program: Program, awaits: Error[]): string {

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 
 const verdicts = new Map<string, boolean>();
 const verdictsMax = 1000;
-const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update)\b/g;
+const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update|condition)\b/g;
 /** The second form is the end of a statement without a semicolon. */
 const endOfStatement = /(?:[;{})]|\belse)\s*$|(?<!\b(?:await|void|return|yield))(?<=[\w'"`\]])[ \t\r]*\n\s*$/;
 

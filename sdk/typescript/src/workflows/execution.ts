@@ -1,4 +1,5 @@
-import { failureOf } from '../errors.js';
+import type { Isolate } from '../async-context.js';
+import { failureOf, reasonOf } from '../errors.js';
 import { resultJson } from '../json.js';
 import type { Schema } from '../schema.js';
 import { currentScope } from '../scope.js';
@@ -10,6 +11,7 @@ import {
   withDeepStack,
   withLine,
 } from '../source-lines.js';
+import { lackOf, release05 } from '../wire/features.js';
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
@@ -18,6 +20,7 @@ import { deliver, type Recipient, type Rejected } from './deliveries.js';
 import { digestOf, subjectOf } from './digest.js';
 import { type Entry, entryInWords, isEvent, isPassive, isStartOf, type StepSpec, stepInWords } from './history.js';
 import { armIoWatch } from './io-watch.js';
+import { RunHooks } from './run-hooks.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
@@ -38,6 +41,12 @@ export interface Ending {
   reason?: string;
   /** The code did not yield in time. */
   hung?: true;
+}
+
+export interface OpenCondition {
+  readonly predicate: UserFunction;
+  /** Evaluates the predicate. Returns true if that has ended the wait. */
+  release(): boolean;
 }
 
 const stepsMax = 100_000;
@@ -88,11 +97,22 @@ export class Execution implements Recipient {
   isCleaningUp = false;
   /** The run has stopped at a mistake that only a strict service refuses. */
   isRefused = false;
+  /** A task is advancing the run, and has no event left for later. Any other execution only repeats the past. */
+  isLive = false;
+  traceparent: string | undefined;
+  /** The context in which each delivery begins. */
+  context: Isolate;
+  readonly hooks: RunHooks | undefined;
+  /** The conditions that wait, in the order of their registration. */
+  conditions: Set<OpenCondition> | undefined;
+  /** The names of the signals that have a handler. */
+  handledSignals: Set<string> | undefined;
   readonly #cursor: Cursor;
   // These two are made on demand, since most runs need neither.
   #versions: Map<string, number> | undefined;
   #changedSubjects: Set<string> | undefined;
-  #isMakingValue = false;
+  /** Names the running code if that must not use `w`. */
+  #stepless: string | undefined;
   #hasOpenedWait = false;
 
   constructor(
@@ -104,6 +124,8 @@ export class Execution implements Recipient {
     this.#cursor = new Cursor(history);
     this.open = this.#cursor.open;
     this.givenCount = history.length;
+    this.context = host.isolate;
+    this.hooks = host.hooks && new RunHooks(host.hooks, this);
   }
 
   get origin(): string | undefined {
@@ -141,6 +163,10 @@ export class Execution implements Recipient {
     return this.#cursor.expected;
   }
 
+  get isReplaying(): boolean {
+    return !this.isLive || this.#cursor.isReplaying;
+  }
+
   /** The guards that the code has asked for, with the numbers that it got. */
   get versions(): ReadonlyMap<string, number> {
     return this.#versions ?? new Map();
@@ -150,6 +176,11 @@ export class Execution implements Recipient {
   get firstAwaited(): OpenStep | undefined {
     for (const step of this.open.values()) if (step.spec.kind !== 'on_cancel') return step;
     return undefined;
+  }
+
+  nameOf(step: number): string {
+    const start = this.open.get(step)?.spec ?? this.history.findLast(one => one.step === step && one.e === 'started');
+    return start?.name ?? '';
   }
 
   /** Returns true if nothing but the end of this step, or a cancellation, can resume the code. */
@@ -168,6 +199,8 @@ export class Execution implements Recipient {
     await deliver(this, () => {
       if (this.#mayResume(task)) void this.#runCode(() => this.program.run(this, begun));
     });
+    if (this.hooks?.isEntering) this.stop('a hook awaits something before `next`, which it must not do for a workflow');
+    if (this.conditions?.size) await this.#releaseConditions(task);
     while (!this.#hasStopped) {
       const next = cursor.seek(entry => isEvent(entry) && this.open.has(entry.step), true);
       if (!this.hasCodeEnded) this.#checkWithdrawals();
@@ -185,31 +218,32 @@ export class Execution implements Recipient {
   }
 
   /** Ends an open step, and lets the code run until it waits. It stops if the task is aborted. */
-  deliver(event: Entry, task?: Task): Promise<void> {
+  async deliver(event: Entry, task?: Task): Promise<void> {
     const step = this.open.get(event.step)!;
-    return deliver(this, () => {
+    await deliver(this, () => {
       if (!this.#mayResume(task)) return;
       this.#resumeBy(event, !this.expected);
       this.#close(this.#cursor.pass(event).step);
       if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
       step.onEvent(event);
     });
+    if (this.conditions?.size) await this.#releaseConditions(task);
   }
 
   /** Returns false if the code may not add to the history now. Stops the run if that is the code's mistake. */
   mayRecord(): boolean {
-    if (currentScope() === this && !this.#isMakingValue) return !this.ending;
+    if (currentScope() === this && !this.#stepless) return !this.ending;
     if (this.misuse) return false;
     const reason = withLine(
-      this.#isMakingValue
-        ? 'the function of `w.run` uses `w`'
+      this.#stepless
+        ? `${this.#stepless} uses \`w\``
         : 'its code uses `w` inside a step, or after it awaited something that is not a step',
       lineOfCaller(),
     );
     this.misuse = new Error(reason);
     // No task may be open now, so the run stops only at its next event.
-    if (!this.#isMakingValue && this.ending?.verdict !== 'stopped') this.host.log(`${this.name}: ${reason}`);
-    if (!this.#isMakingValue && this.attemptCount === 0) this.#warnOfStandstill(lineOfCaller());
+    if (!this.#stepless && this.ending?.verdict !== 'stopped') this.host.log(`${this.name}: ${reason}`);
+    if (!this.#stepless && this.attemptCount === 0) this.#warnOfStandstill(lineOfCaller());
     this.stop(reason);
     return false;
   }
@@ -269,28 +303,51 @@ export class Execution implements Recipient {
   cleanUp(code: () => Promise<void>): void {
     this.isCleaningUp = true;
     this.unawaited = new Unawaited();
+    this.conditions = this.handledSignals = undefined;
     for (const step of this.open.keys()) this.#close(step);
     void this.#runCode(code);
   }
 
   /** Runs code that a replay skips. An exception stops the run: if the workflow caught it, its replay would differ. */
   guard<T>(make: () => T): T | undefined {
-    this.#isMakingValue = true;
     try {
-      return make();
+      return this.withoutSteps('the function of `w.run`', make);
     } catch (error) {
       this.stopAtException(error);
       return undefined;
+    }
+  }
+
+  /** Stops the run if the code uses `w`. `what` names the code. */
+  withoutSteps<T>(what: string, code: () => T): T {
+    const outer = this.#stepless;
+    this.#stepless = what;
+    try {
+      return code();
     } finally {
-      this.#isMakingValue = false;
+      this.#stepless = outer;
     }
   }
 
   /** The first ending counts. Afterwards, the code's steps are ignored and never end. */
-  finish(ending: Ending): void {
+  finish(ending: Ending, result?: unknown): void {
     if (this.ending) return;
     this.ending = ending;
     this.hasCodeEnded = true;
+    if (ending.verdict !== 'failed') this.hooks?.onEnd(result);
+  }
+
+  /** Ends the code. A rejection or a `StepError` fails the run, and any other exception stops it. */
+  onException(error: unknown): void {
+    if (this.ending) return;
+    const failure = failureOf(error);
+    this.hooks?.onError(error);
+    if (failure) {
+      this.#onCodeEnd({ verdict: 'failed', reason: reasonOf(failure) });
+    } else {
+      this.hasCodeEnded = true;
+      this.stopAtException(error);
+    }
   }
 
   stop(reason: string): void {
@@ -323,8 +380,9 @@ export class Execution implements Recipient {
   }
 
   stopAtException(error: unknown): void {
-    if (!this.ending)
-      this.stop(`its code threw an exception after step ${this.stepCount}: ${describeError(error, this.program.code)}`);
+    if (this.ending) return;
+    this.hooks?.onError(error);
+    this.stop(`its code threw an exception after step ${this.stepCount}: ${describeError(error, this.program.code)}`);
   }
 
   onHang({ limit, lines }: Hang): void {
@@ -376,23 +434,40 @@ export class Execution implements Recipient {
     // Clean-up code may settle a promise that the abandoned code awaits. The end of that code does not count.
     const isCleanUp = this.isCleaningUp;
     try {
-      this.outcome = code();
-      const body = resultJson(await this.outcome, 'the result');
+      this.outcome = undefined;
+      const outcome = code();
+      // With hooks, the code's own promise is already there.
+      this.outcome ??= outcome;
+      const result = await outcome;
+      const body = resultJson(result, 'the result');
       if (isCleanUp !== this.isCleaningUp) return;
-      this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') });
+      this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') }, result);
     } catch (error) {
-      if (isCleanUp !== this.isCleaningUp) return;
-      const failure = failureOf(error);
-      if (failure) return this.#onCodeEnd({ verdict: 'failed', reason: failure.message });
-      this.hasCodeEnded ||= !this.ending;
-      this.stopAtException(error);
+      if (isCleanUp === this.isCleaningUp) this.onException(error);
     }
   }
 
-  #onCodeEnd(ending: Ending): void {
+  /** Releases one condition at a time. Its code runs until it waits, before any predicate is evaluated again. */
+  async #releaseConditions(task: Task | undefined): Promise<void> {
+    for (let count = 0, hasReleased = true; hasReleased && this.conditions?.size && !this.ending; count++) {
+      // Each delivery is short, so the watchdog does not notice conditions that release each other without end.
+      if (count === stepsMax)
+        return this.stop(`its conditions were released ${count} times after one event: look for an endless loop`);
+      hasReleased = false;
+      await deliver(this, () => {
+        if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
+        for (const condition of this.conditions!) {
+          if (hasReleased || !this.#mayResume(task)) return;
+          hasReleased = condition.release();
+        }
+      });
+    }
+  }
+
+  #onCodeEnd(ending: Ending, result?: unknown): void {
     if (this.ending) return;
     if (currentScope() === this) {
-      this.finish(ending);
+      this.finish(ending, result);
     } else {
       const line = lineOfFunction(this.program.code);
       this.#warnOfStandstill(line);
@@ -422,6 +497,10 @@ export class Execution implements Recipient {
     this.#checkWithdrawals();
     const repeated = this.#cursor.passed?.repeatedBy(spec);
     if (repeated) this.#mismatch(repeated, 'would repeat it as a later step');
+    if ((spec.delay || spec.detached) && !this.host.hasFeature(release05)) {
+      const what = spec.delay ? 'sends with a delay' : 'starts a detached child';
+      this.stop(withLine(`its code ${what}, but ${lackOf(release05)}`, lineOfCaller(withDeepStack(() => new Error()))));
+    }
     if (this.stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
     this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
   }

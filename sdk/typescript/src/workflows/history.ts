@@ -15,6 +15,8 @@ export interface StepSpec {
   /** The date of the deadline. The code gives it only for a step that starts again. */
   due?: number;
   reuse?: string;
+  delay?: number;
+  detached?: true;
   answers?: number;
   reason?: string;
 }

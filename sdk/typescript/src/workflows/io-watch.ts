@@ -3,8 +3,17 @@
 import { createHook } from 'node:async_hooks';
 import { Pending } from '../pending.js';
 
-/** Logging uses these. */
-const harmless = new Set(['PROMISE', 'TickObject', 'Microtask', 'WRITEWRAP', 'SIGNALWRAP', 'TTYWRAP', 'PIPEWRAP']);
+/** Logging and the contexts of handlers use these. */
+const harmless = new Set([
+  'PROMISE',
+  'TickObject',
+  'Microtask',
+  'WRITEWRAP',
+  'SIGNALWRAP',
+  'TTYWRAP',
+  'PIPEWRAP',
+  'posthorn',
+]);
 
 let isArmed = false;
 let isEnabled = false;

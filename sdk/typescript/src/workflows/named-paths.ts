@@ -1,6 +1,7 @@
 // Finds the outer variables that the source of a function names, and the fields that it takes from them.
 
 import { createRequire } from 'node:module';
+import { ownFile } from '../own-file.js';
 import type { UserFunction } from '../source-lines.js';
 
 export interface NamedPath {
@@ -34,9 +35,9 @@ export function namedPaths(code: UserFunction): NamedPath[] {
 
 function wordsOf(source: string): Word[] | undefined {
   try {
-    const require = createRequire(import.meta.url);
-    const { parse }: Parser = require('sucrase/dist/parser');
-    const { IdentifierRole, isDeclaration }: Tokenizer = require('sucrase/dist/parser/tokenizer');
+    const load = createRequire(ownFile);
+    const { parse }: Parser = load('sucrase/dist/parser');
+    const { IdentifierRole, isDeclaration }: Tokenizer = load('sucrase/dist/parser/tokenizer');
     return parse(source, false, false, false).tokens.map(token => {
       const isUse = [IdentifierRole.Access, IdentifierRole.ObjectShorthand].includes(token.identifierRole!);
       const role = isUse ? 'use' : isDeclaration(token) ? 'declaration' : undefined;

@@ -22,12 +22,15 @@ export async function advanceRun(
     : cache.claim(item.actor, item.previous);
   if (!execution) return task.miss();
   execution.taskTime = item.now;
+  execution.traceparent = item.traceparent as string | undefined;
+  execution.isLive = !item.probe && !item.event;
   let known = execution.history.length;
   if (item.history) await execution.replay(task);
 
   if (item.event && !execution.expected) {
     const event = entryOf(item, item.event);
     if (execution.history.length > known || execution.hasCodeEnded) return task.miss();
+    execution.isLive = !item.probe;
     if (execution.accepts(event)) await execution.deliver(event, task);
     else execution.stop(`its code does not wait for ${entryInWords(event)}`);
     known++;
@@ -51,6 +54,7 @@ export async function advanceAfterStep(task: Task, cache: ExecutionCache, event:
   if (!execution) return;
   const known = execution.history.length + 1;
   execution.taskTime = task.item.now;
+  execution.isLive = true;
   await execution.deliver(event);
   if (isSuspect(execution)) await diagnose(execution);
   report(task, execution, known, event);

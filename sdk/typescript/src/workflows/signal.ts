@@ -1,4 +1,5 @@
 import { checkString } from '../arguments.js';
+import { sharedByCopies } from '../copies.js';
 import type { Schema } from '../schema.js';
 
 /** A message to a run. Its sender gives an `Input`, and the workflow gets a `Value`. */
@@ -10,7 +11,7 @@ export interface Signal<Value = unknown, Input = Value> {
 }
 
 /** A workflow that does not list its signals accepts all of these. */
-export const definedSignals = new Map<string, Signal>();
+export const definedSignals = sharedByCopies('signals', () => new Map<string, Signal>());
 
 /**
  * Defines a signal. Call it before `serve`, at the top level of a module.

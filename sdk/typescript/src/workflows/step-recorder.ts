@@ -1,11 +1,23 @@
-import { checkFunction, checkInteger, checkString } from '../arguments.js';
+import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
 import { fromJson, portableJson, resultJson } from '../json.js';
-import { addressOf, type Kind, type Outgoing, outgoing, type PublishOptions, publication, stub } from '../kind.js';
+import {
+  addressOf,
+  type Kind,
+  type Outgoing,
+  outgoing,
+  type PublishOptions,
+  publication,
+  sender,
+  stub,
+} from '../kind.js';
+import { currentScope } from '../scope.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
 import { answerAll } from './answers.js';
 import { type Attributes, checkAttributes } from './attributes.js';
 import { CleanUp } from './clean-up.js';
+import { Condition } from './condition.js';
 import type {
   ActivityOptions,
   AttemptOptions,
@@ -20,6 +32,7 @@ import type { StepSpec } from './history.js';
 import { checkReuse } from './id-reuse.js';
 import { checkNextInput } from './notes.js';
 import type { Signal } from './signal.js';
+import { handleAll } from './signal-handler.js';
 import { deadlineOf, policyOf } from './step-options.js';
 import type { Update } from './update.js';
 import { Wait } from './wait.js';
@@ -47,6 +60,15 @@ export class StepRecorder implements WorkflowContext {
 
   get self(): string {
     return this.#execution.name;
+  }
+
+  get isReplaying(): boolean {
+    // The function of a step is not replayed, although a replay may have supplied it.
+    return currentScope() === this.#execution && this.#execution.isReplaying;
+  }
+
+  log(text: string): void {
+    if (!this.isReplaying) this.#execution.host.log(`${this.self}: ${text}`);
   }
 
   step<T>(name: string, run: UserFunction, { within, undo, undoPolicy, ...policy }: StepOptions<never> = {}): Wait<T> {
@@ -78,11 +100,16 @@ export class StepRecorder implements WorkflowContext {
 
   child<T>(workflow: Kind, ...args: unknown[]): Wait<T> {
     // The node completes a name that has no id.
-    if (typeof args[0] !== 'string' && args.length < 3)
-      return this.#request('child', outgoing(`${workflow.name}/`, 'start', args[0]), args[1] as Deadline);
-    const [id, input, { reuse, ...deadline } = {}] = args as [string, unknown, ChildOptions?];
-    const start = outgoing(addressOf(workflow, id), 'start', input);
-    return this.#request('child', start, deadline, { reuse: checkReuse(reuse) });
+    const hasId = typeof args[0] === 'string' || args.length >= 3;
+    const to = hasId ? addressOf(workflow, args[0] as string) : `${workflow.name}/`;
+    const [input, { reuse, detached = false, ...deadline } = {}] = args.slice(hasId ? 1 : 0) as [
+      unknown,
+      ChildOptions?,
+    ];
+    if (!hasId && reuse !== undefined) throw new TypeError("a child without an id has no option 'reuse'");
+    if (typeof detached !== 'boolean') throw new TypeError(`'detached' is '${detached}': use true or false`);
+    const fields = { reuse: checkReuse(reuse), detached: detached || undefined };
+    return this.#request('child', outgoing(to, 'start', input), deadline, fields);
   }
 
   signal<T>(signal: Signal, options?: Deadline): Wait<T> {
@@ -98,6 +125,17 @@ export class StepRecorder implements WorkflowContext {
     answerAll(() => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
   }
 
+  onSignal(signal: Signal, handler: (value: never) => unknown): () => void {
+    checkFunction(handler, '`w.onSignal`');
+    return handleAll(this.#execution, signal.name, () => this.#receive('signal', signal, undefined, true), handler);
+  }
+
+  condition(predicate: () => unknown, { within, ...others }: Deadline = {}): Promise<boolean> {
+    checkFunction(predicate, '`w.condition`');
+    checkNoOthers(others, '`w.condition`');
+    return new Condition(this.#execution, predicate, within === undefined ? undefined : timeToWait(within));
+  }
+
   onCancel(handler: (reason: string) => unknown): () => void {
     checkFunction(handler, '`w.onCancel`');
     this.#cleanUp ??= new CleanUp(this.#execution);
@@ -105,9 +143,7 @@ export class StepRecorder implements WorkflowContext {
   }
 
   sleep(duration: Duration): Wait<void> {
-    // A computed time until a date may be in the past.
-    const within = milliseconds(typeof duration === 'string' ? duration : Math.max(duration, 0));
-    return new Wait(this.#execution, { kind: 'sleep', within });
+    return new Wait(this.#execution, { kind: 'sleep', within: timeToWait(duration) });
   }
 
   sleepUntil(date: Instant): Wait<void> {
@@ -124,18 +160,25 @@ export class StepRecorder implements WorkflowContext {
     return this.#execution.mayRecord() ? (Wait.any(this.#execution, entries) as Promise<F>) : entries[0]![1].then();
   }
 
-  send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown): S {
-    return this.#message('send', to, idOrType, message) as S;
+  send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown, options?: DelayOptions): S {
+    if (typeof to !== 'string') return sender(to, idOrType as string, message, (...args) => this.send(...args));
+    this.#execution.start({ ...messageSpec('send', outgoing(to, idOrType, message)), delay: delayOf(options) });
+    return undefined as S;
   }
 
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void {
+    checkNoDelay(options, 'a publish');
     const { type, body } = publication(exchange, routingKey, message, options?.type);
     this.#execution.start({ kind: 'publish', name: exchange, routingKey, type: type ?? 'message', body });
   }
 
-  onFailure<S>(target: Kind | string, what: string | UserFunction, detail?: unknown): S {
-    if (typeof what !== 'function') return this.#message('on_failure', target, what, detail) as S;
-    return this.#compensate(functionSpec('on_failure', target as string, what, detail as AttemptOptions), what) as S;
+  onFailure<S>(target: Kind | string, what: string | UserFunction, detail?: unknown, options?: unknown): S {
+    if (typeof what === 'function')
+      return this.#compensate(functionSpec('on_failure', target as string, what, detail as AttemptOptions), what) as S;
+    if (typeof target !== 'string') return sender(target, what, detail, (...args) => this.onFailure(...args));
+    checkNoDelay(options, 'a compensation');
+    this.#execution.start(messageSpec('on_failure', outgoing(target, what, detail)));
+    return undefined as S;
   }
 
   run<T>(name: string, make: () => unknown): T {
@@ -189,30 +232,33 @@ export class StepRecorder implements WorkflowContext {
     return new Wait(this.#execution, { kind: 'sleep' });
   }
 
-  #receive<T>(kind: 'signal' | 'update', { name, schema }: Signal | Update, options?: Deadline): Wait<T> {
+  #receive<T>(
+    kind: 'signal' | 'update',
+    { name, schema }: Signal | Update,
+    options?: Deadline,
+    isOfHandler = false,
+  ): Wait<T> {
     if (!this.#accepted[`${kind}s`].some(one => one.name === name)) {
       throw new TypeError(
         `the workflow does not accept the ${kind} '${name}': define it before serve(), or list it in '${kind}s'`,
       );
     }
-    return new Wait(this.#execution, { kind, name, within: deadlineOf(options) }, schema);
+    return new Wait(this.#execution, { kind, name, within: deadlineOf(options) }, schema, isOfHandler);
   }
 
   #request<T>(kind: string, message: Outgoing, options?: Deadline, fields?: Partial<StepSpec>): Wait<T> {
     return new Wait(this.#execution, { ...messageSpec(kind, message), within: deadlineOf(options), ...fields });
   }
 
-  #message(kind: string, to: Kind | string, idOrType: string | { name: string }, message: unknown): unknown {
-    if (typeof to !== 'string')
-      return stub((type, body) => this.#message(kind, addressOf(to, idOrType as string), type, body));
-    this.#execution.start(messageSpec(kind, outgoing(to, idOrType, message)));
-    return undefined;
-  }
-
   #compensate(spec: StepSpec, run: UserFunction): void {
     const entry = this.#execution.start(spec);
     if (entry) this.#execution.addFunction(entry.step, run);
   }
+}
+
+/** A computed time until a date may be in the past. */
+function timeToWait(duration: Duration): number {
+  return milliseconds(typeof duration === 'string' ? duration : Math.max(duration, 0));
 }
 
 function messageSpec(kind: string, { to, type, body }: Outgoing): StepSpec {

@@ -31,10 +31,16 @@ export async function attemptStep(
   if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
   execution.hasRunFunction = true;
   const origin = { what: `step ${step}`, definedAt: program.definedAt, onRefusal: onRefusalOf(execution, step) };
+  const name = task.host.hooks ? execution.nameOf(step) : '';
   let result: ResultFields | undefined;
   execution.attemptCount++;
   try {
-    result = await runAttempt(task, origin, code as (context: UndoContext) => unknown);
+    result = await runAttempt(
+      task,
+      origin,
+      { type: 'step', name, message: undefined },
+      code as (context: UndoContext) => unknown,
+    );
   } catch (error) {
     if (execution.misuse && error === execution.misuse)
       return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });

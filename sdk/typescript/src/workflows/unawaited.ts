@@ -13,7 +13,6 @@ export interface Effect {
   readonly spec: StepSpec;
   /** The code has awaited it, or has given it to `w.any`. */
   readonly isRead: boolean;
-  readonly isOpen: boolean;
   /** The stack of its start. Only a replay that looks for the line has it. */
   readonly trace: Error | undefined;
 }
@@ -97,11 +96,11 @@ export class Unawaited {
   /** Returns the steps that the code has never awaited, and the failures that it has never read. */
   oversights(): Oversight[] {
     const forgotten = this.#unread().filter(
-      ({ spec, trace }) => !isPassive(spec) || (trace && dropsWait(lineOfCaller(trace))),
+      ({ spec, trace }) => !onlyWaits(spec) || (trace && dropsWait(lineOfCaller(trace))),
     );
     return [
       ...forgotten.map(effect => ({
-        text: isPassive(effect.spec)
+        text: onlyWaits(effect.spec)
           ? `its code does not await ${stepInWords(effect.spec)}, so it has not waited there. Add \`await\``
           : `its code ends without awaiting ${inWords(effect)}. Await it, or use \`w.send\` for work that outlives the run`,
         trace: effect.trace,
@@ -120,7 +119,7 @@ export class Unawaited {
   /** Returns the functions, calls and children among `open` that some code still awaits. */
   busy(open: Effect[]): Effect[] {
     const excusedCount = this.#excusedCount();
-    return open.filter(effect => effect.isRead && !isPassive(effect.spec) && effect.number > excusedCount);
+    return open.filter(effect => effect.isRead && !onlyWaits(effect.spec) && effect.number > excusedCount);
   }
 
   /** Returns those of them that `isAbandoned` picks. A step is late if it has started as the code ended. */
@@ -139,7 +138,7 @@ export class Unawaited {
   #unread(): Effect[] {
     const excusedCount = this.#excusedCount();
     return [...(this.#earlier ?? none), ...this.#recent].filter(
-      effect => !effect.isRead && (isPassive(effect.spec) || effect.number > excusedCount),
+      effect => !effect.isRead && (onlyWaits(effect.spec) || effect.number > excusedCount),
     );
   }
 
@@ -163,4 +162,8 @@ export class Unawaited {
 
 function inWords({ spec }: Effect): string {
   return `${spec.kind} '${subjectOf(spec)}'`;
+}
+
+function onlyWaits(spec: StepSpec): boolean {
+  return isPassive(spec) || spec.kind === 'condition';
 }

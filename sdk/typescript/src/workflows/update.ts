@@ -1,4 +1,6 @@
 import { checkString } from '../arguments.js';
+import { sharedByCopies } from '../copies.js';
+import type { ErrorDetail } from '../error-details.js';
 import type { Schema } from '../schema.js';
 
 /** A request to a run. Its sender gives an `Input`, and the workflow gets a `Value` and answers with a `Reply`. */
@@ -17,11 +19,11 @@ export interface UpdateRequest<Value = unknown, Reply = unknown> {
   readonly input: Value;
   reply(value: Reply): void;
   /** Fails the caller's request with `rejected`. The run goes on. */
-  refuse(reason: string): void;
+  refuse(reason: string, detail?: ErrorDetail): void;
 }
 
 /** A workflow that does not list its updates accepts all of these. */
-export const definedUpdates = new Map<string, Update>();
+export const definedUpdates = sharedByCopies('updates', () => new Map<string, Update>());
 
 /**
  * Defines an update: a signal that has a reply. Call it before `serve`, at the top level of a module.

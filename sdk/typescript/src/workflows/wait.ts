@@ -1,3 +1,4 @@
+import { decodeReason } from '../error-details.js';
 import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json.js';
 import type { Schema } from '../schema.js';
@@ -38,10 +39,12 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     execution: Execution,
     readonly spec: StepSpec,
     private readonly schema?: Schema,
+    /** It is the step of a handler of `w.onSignal`. */
+    private readonly isOfHandler = false,
   ) {
     this.#execution = execution;
     this.#start();
-    if (this.number === 0 && isPassive(spec)) return;
+    if (spec.detached || (this.number === 0 && isPassive(spec))) return;
     if (isPassive(spec)) execution.onOpenWait();
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
     execution.unawaited.onStart(this);
@@ -118,6 +121,13 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     return this.then().finally(onEnd);
   }
 
+  /** Does nothing if the step has ended. */
+  withdraw(): void {
+    if (this.#state !== 'open') return;
+    this.#state = 'withdrawn';
+    this.#execution.withdraw(this.number);
+  }
+
   onEvent(event: Entry): void {
     const { kind, name = '' } = this.spec;
     if (kind === 'sleep') {
@@ -126,7 +136,8 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
       this.#onTimeout();
     } else if (event.end !== 'done') {
       const code = event.end === 'timed_out' ? 'timeout' : event.rejected ? 'rejected' : 'failed';
-      this.#fail(new StepError(event.reason ?? `${stepInWords(this.spec)} has failed`, name, code));
+      const { text, detail } = decodeReason(event.reason ?? `${stepInWords(this.spec)} has failed`);
+      this.#fail(new StepError(text, name, code, detail));
     } else if (this.#isForMessage) {
       this.#onMessage(event);
     } else {
@@ -187,6 +198,8 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
 
   #start(): void {
     const execution = this.#execution;
+    if (this.spec.kind === 'signal' && !this.isOfHandler && execution.handledSignals?.has(this.spec.name!))
+      this.#stopAtAwait('already has a handler: remove that first, or use `w.condition`');
     const entry = execution.start(this.#nextSpec());
     this.number = entry?.step ?? 0;
     this.#state = 'open';
@@ -221,9 +234,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
 
   #leave(race: Race): void {
     this.#races = this.#races.filter(other => other !== race);
-    if (this.#state !== 'open' || this.#isAwaited || this.#races.length > 0) return;
-    this.#state = 'withdrawn';
-    this.#execution.withdraw(this.number);
+    if (!this.#isAwaited && this.#races.length === 0) this.withdraw();
   }
 
   // Without `since`, the node does not order the events, and a sleep that is overdue must win against waiting signals.

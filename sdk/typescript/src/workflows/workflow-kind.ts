@@ -1,4 +1,5 @@
 import { checkString } from '../arguments.js';
+import { type Definition, definition } from '../definition.js';
 import { milliseconds } from '../duration.js';
 import { Rejection } from '../errors.js';
 import { kindOptions } from '../kind.js';
@@ -14,11 +15,12 @@ import { EntryReader } from './notes.js';
 import { definedSignals, type Signal } from './signal.js';
 import { type Accepted, StepRecorder } from './step-recorder.js';
 import { definedUpdates, type Update } from './update.js';
-import type { WorkflowOptions } from './workflow.js';
+import type { WorkflowOptions } from './workflow-types.js';
 
 /** The checked definition of a workflow. */
 export class WorkflowKind implements Program {
   readonly definedAt = lineOfCaller();
+  readonly [definition]: Definition;
   readonly schema: Schema | undefined;
   readonly reuse: IdReuse;
   readonly timeout: number;
@@ -29,10 +31,12 @@ export class WorkflowKind implements Program {
 
   constructor(
     readonly name: string,
-    { input, signals, updates, reuse, retention, revisions, ...common }: WorkflowOptions & { input?: Schema },
+    options: WorkflowOptions & { input?: Schema },
     readonly code: (w: WorkflowContext, input: unknown) => Promise<unknown>,
   ) {
+    const { input, signals, updates, reuse, retention, revisions, ...common } = options;
     checkString(name, 'the name of a kind');
+    this[definition] = ['workflow', options, code];
     this.schema = input;
     this.reuse = checkReuse(reuse) ?? 'refuse';
     this.timeout = milliseconds(common.timeout ?? '30s') || Number.POSITIVE_INFINITY;
@@ -44,7 +48,9 @@ export class WorkflowKind implements Program {
 
   run(execution: Execution, begun: Entry): Promise<unknown> {
     const { code } = this;
-    return code(new StepRecorder(execution, this.#accepted), this.#inputOf(execution, begun));
+    const w = new StepRecorder(execution, this.#accepted);
+    const input = this.#inputOf(execution, begun);
+    return execution.hooks ? execution.hooks.around(input, () => code(w, input)) : code(w, input);
   }
 
   manifest(): object {

@@ -1,0 +1,113 @@
+// The shared scenarios cover what the node does with delays and detached children.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { actor, signal, update, type WorkflowContext, workflow } from 'posthorn';
+import { Client } from '#internal/client/client.js';
+import { ScriptedNode, ScriptedWorker } from './scripted-node.js';
+
+const features = ['workflow-controls', 'release-0.5'];
+const lacking = /the node lacks the feature 'release-0.5'/;
+const [go, change] = [signal('go'), update('change')];
+const box = actor('box', { on: { add() {} } });
+const child = workflow('child', async () => {});
+const delay = '2s';
+
+async function firstResult(code: (w: WorkflowContext) => unknown, known = features) {
+  const worker = new ScriptedWorker(
+    workflow('flow', async w => void code(w)),
+    { strict: true },
+  );
+  worker.welcome({ features: known });
+  return (await worker.task({ do: 'run', history: [{ e: 'begun', at: 1, body: {} }] }))[0]!;
+}
+
+test('each send and start of a client takes a delay, and an older node never gets it', async () => {
+  const node = new ScriptedNode();
+  const client = new Client(node);
+  await client.ready();
+  const all = () => [
+    client.send(box, 'a', { delay }).add(),
+    client.send(box, 'a').add({}, { delay }),
+    client.send('box/a', 'add', {}, { delay }),
+    client.run(child, 'a').signal(go, {}, { delay }),
+    client.start(child, 'a', {}, { delay }),
+    client.signalWithStart(child, 'a', {}, go, {}, { delay }),
+  ];
+  node.welcome({ features: ['workflow-controls'] });
+  await Promise.all(all().map(call => assert.rejects(call, { code: 'refused', message: lacking })));
+  const open = [client.send(box, 'a', { delay: 0 }).add()];
+  assert.deepEqual(
+    node.take().map(call => 'delay' in call),
+    [false],
+  );
+  node.welcome({ features });
+  const ended = Promise.allSettled([...open, ...all()]);
+  assert.deepEqual(
+    node.take().map(call => call.delay ?? call.body.delay),
+    Array(6).fill(2000),
+  );
+  await client.close();
+  await ended;
+});
+
+test('a delay is an error where it cannot apply', async () => {
+  const client = new Client(new ScriptedNode());
+  const options = { delay } as never;
+  for (const call of [
+    () => client.call(box, 'a').add({}, options),
+    () => client.publish('amq.topic', 'key', {}, options),
+    () => client.updateWithStart(child, 'a', {}, change, {}, options),
+    () => client.run(child, 'a').update(change, {}, options),
+  ])
+    assert.throws(call, /'delay'/);
+  assert.throws(() => client.send(box, 'a', { delay: '3651d' }).add(), /longer than 10 years/);
+  const inWorkflow: ((w: WorkflowContext) => unknown)[] = [
+    w => w.call(box, 'a').add({}, options),
+    w => w.child(child, 'a', {}, options),
+    w => w.publish('amq.topic', 'key', {}, options),
+    w => Reflect.apply(w.send(box, 'a').add, undefined, [{}, options]),
+    w => Reflect.apply(w.onFailure, w, [box, 'a', options]).add(),
+  ];
+  for (const code of inWorkflow) assert.match((await firstResult(code)).reason, /no option 'delay'/);
+});
+
+test('a turn sends with a delay, and fails on an older node', async () => {
+  const worker = new ScriptedWorker(
+    actor('sender', {
+      on: {
+        send(turn) {
+          turn.send(box, 'a', { delay }).add();
+          turn.send('child/a', go, {}, { delay });
+        },
+      },
+    }),
+  );
+  const turn = async () => (await worker.task({ do: 'turns', messages: [{ type: 'send', body: {} }] }))[0]!;
+  worker.welcome({ features: [] });
+  assert.match((await turn()).reason, lacking);
+  worker.welcome({ features });
+  assert.deepEqual(
+    (await turn()).effects.map((effect: { delay: number }) => effect.delay),
+    [2000, 2000],
+  );
+});
+
+test('a run that ends at once records its delayed send and detached children, and stops on an older node', async () => {
+  const uses: ((w: WorkflowContext) => unknown)[] = [
+    w => w.send(box, 'a', { delay }).add(),
+    w => w.child(child, 'a', {}, { detached: true }),
+    w => w.child(child, {}, { detached: true }),
+  ];
+  const { verdict, entries } = await firstResult(w => uses.map(use => use(w)));
+  assert.equal(verdict, 'done');
+  assert.deepEqual(
+    entries.map((entry: { delay?: number; detached?: true }) => entry.delay ?? entry.detached),
+    [2000, true, true],
+  );
+  for (const use of uses) {
+    const result = await firstResult(use, []);
+    assert.deepEqual([result.verdict, result.entries], ['stopped', []]);
+    assert.match(result.reason, lacking);
+  }
+});
