@@ -106,6 +106,10 @@ std::optional<refusal> check_manifest_rights(const vhost_access& may, const serv
   return std::nullopt;
 }
 
+bool may_cancel_run(const vhost_permissions& permissions, std::string_view name) {
+  return permissions.allows(permission::configure, name) && permissions.allows(permission::write, name);
+}
+
 bool may_write_actor(const vhost_permissions& permissions, std::string_view name) {
   if (permissions.allows(permission::write, name)) return true;
   const auto slash = name.find('/');

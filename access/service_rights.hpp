@@ -20,5 +20,7 @@ namespace posthorn {
 
 // Returns true if the user has write on this name of a worker's actor, or on "KIND/".
 [[nodiscard]] bool may_write_actor(const vhost_permissions& permissions, std::string_view name);
+// Returns true if the permissions on the run's own name suffice, without a tag or write on the default exchange.
+[[nodiscard]] bool may_cancel_run(const vhost_permissions& permissions, std::string_view name);
 
 }  // namespace posthorn

@@ -80,7 +80,8 @@ std::optional<std::vector<int>> values_in(std::string_view text, const field& of
     if (halves[0] != "*") {
       const auto ends = parts_of(halves[0], "-");
       const auto begin = number_in(ends[0], of);
-      const auto end = ends.size() == 2 ? number_in(ends[1], of) : begin;
+      auto end = ends.size() == 2 ? number_in(ends[1], of) : begin;
+      if (of.names.data() == day_names.data() && begin > 0 && end == 0) end = 7;
       if (ends.size() > 2 || !begin || !end || *end < *begin) return std::nullopt;
       first = *begin;
       if (ends.size() == 2 || halves.size() == 1) last = *end;
@@ -118,6 +119,7 @@ result<cron_schedule> cron_schedule::parse(std::string_view text, bool is_extend
         " fields, not 5 (minute, hour, day of the month, month, day of the week), as in \"30 3 * * 1-5\"");
   }
   for (std::size_t n = 0; n < words.size(); ++n) {
+    if (words[n] == "?" && (n == 2 || n == 4)) words[n] = "*";
     const auto values = values_in(words[n], fields[n], is_extended && n == 2);
     if (!values) {
       return refused("'" + whole + "' is not a valid schedule: '" + std::string{words[n]} +

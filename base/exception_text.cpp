@@ -39,7 +39,8 @@ chained_exception read_exception(const std::exception& thrown, bool is_cause) {
   const auto* const from_kj = dynamic_cast<const kj::Exception*>(&thrown);
   // KJ's `what` has a second line with stack addresses, which would use up the length of a cause.
   const bool uses_what = from_kj == nullptr || (!is_cause && is_from_capnp(*from_kj));
-  return {uses_what ? thrown.what() : text_of_kj_exception(*from_kj),
+  auto text = uses_what ? thrown.what() : text_of_kj_exception(*from_kj);
+  return {dynamic_cast<const carries_reason*>(&thrown) != nullptr ? std::move(text) : write_reason(text),
           nested != nullptr ? nested->nested_ptr() : nullptr};
 }
 

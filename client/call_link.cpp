@@ -104,7 +104,8 @@ result<std::shared_ptr<call_link>> call_link::connect(const client_settings& set
 }
 
 call_link::call_link(const client_settings& settings)
-    : login_{.url = settings.url,
+    : hooks{settings.hooks},
+      login_{.url = settings.url,
              .user = settings.user,
              .password = settings.password,
              .token = settings.token,

@@ -28,6 +28,8 @@ public:
   // Ends the open calls, and waits for both threads.
   void close();
 
+  const std::vector<hook> hooks;
+
 private:
   class loop;
 

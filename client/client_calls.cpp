@@ -118,7 +118,8 @@ void client_calls::send(call_map::iterator call, clock::time_point now) {
   const bool needs_controls = given.text("do") == "control" ||
                               given.text_or("type") == requests::start_type ||
                               given.text_or("type") == requests::reset_type;
-  if ((needs_controls && !has_controls_) || (asked.deadline && !has_deadlines_)) {
+  if ((needs_controls && !has_controls_) || (asked.deadline && !has_deadlines_) ||
+      (given.has("delay") && !has_delays_)) {
     const auto why = refused("the node is too old for this call: upgrade posthornd");
     return finish(call, open.was_repeated ? failure_of_repetition(why) : why);
   }
@@ -142,6 +143,7 @@ void client_calls::on_welcome(const fields& welcome, std::function<void(const it
   if (closed_by_) return;
   has_controls_ = has_feature(welcome, "workflow-controls");
   has_deadlines_ = has_feature(welcome, "deadlines");
+  has_delays_ = has_feature(welcome, release_0_5_feature);
   output_ = std::move(output);
   sweep(now);
   outage_.clear();

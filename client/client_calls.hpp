@@ -85,7 +85,7 @@ private:
   std::vector<ended_call> ended_;
   clock::time_point sweep_at_ = clock::time_point::max();
   std::function<void(const item&)> output_;  // null without a connection
-  bool has_controls_ = false, has_deadlines_ = false;
+  bool has_controls_ = false, has_deadlines_ = false, has_delays_ = false;
   std::string outage_ = "no node has answered yet";
   std::optional<error> closed_by_;
 };

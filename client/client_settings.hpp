@@ -1,6 +1,7 @@
 // The addresses, the login and the limits of a `service_client`: see docs/services/cpp-client.md.
 #pragma once
 
+#include "base/hook.hpp"
 #include "base/time_span.hpp"
 #include "client/light_settings.hpp"
 
@@ -29,6 +30,8 @@ struct client_settings {
   std::function<void(const std::string&)> log{};
   // The client begins at a random URL and address. POSTHORN_SPREAD=1 also enables this.
   bool spread = false;
+  // These run around each message to an actor, a run, a queue or an exchange. The first is the outermost.
+  std::vector<hook> hooks{};
 };
 
 }  // namespace posthorn

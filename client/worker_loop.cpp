@@ -126,6 +126,7 @@ private:
   void on_welcome(node_connection& node, const fields& welcome) {
     accept_welcome(node, welcome);
     state_.is_debugged = welcome.flag("debug");
+    node.outbox->is_for_0_4 = !has_feature(welcome, release_0_5_feature);
     state_.takes_warnings = has_feature(welcome, "warnings");
     threads_.set_start_deadline(node.deadline());
     log("serving " + program_.title + " at " + node.origin);

@@ -71,6 +71,9 @@ struct Run {  # The state of a run's actor.
   keyState @42 :UInt64;   # See durable/workflows/step_keys.hpp. 0: the nonce stands for it.
   lastSince @43 :Int64;   # The `since` of its last event.
   hadUnknownOutcome @44 :Bool;  # Without it, code in the node has no undo that waits for a late reply.
+  beginsAt @45 :Int64;     # Its start was delayed until this date, and its code has not begun. 0: none.
+  traceparent @46 :Text;   # These two are the trace context of its start.
+  tracestate @47 :Text;
 }
 
 struct Attribute {
@@ -127,6 +130,8 @@ struct Options {  # Those of a start. 0 and an empty text mean that an option is
   answers @9 :UInt32;
   refusal @10 :Text;
   undoneAt @11 :Int64 = -1;  # It replaces that of the run for a child that a reset has kept. -1: not set.
+  delay @12 :Int64;
+  isDetached @13 :Bool;
 }
 
 struct Served {

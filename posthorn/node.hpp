@@ -10,6 +10,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/client/client.hpp"
 #include "durable/client/queue_consumer.hpp"
+#include "durable/state/history.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "management/local/http_door.hpp"
 #include "posthorn/activity.hpp"

@@ -45,6 +45,7 @@ void set_option(options& out, std::string_view name, const option_value& value) 
   if (name == not_found_header) out.is_not_found = true;
   if (name == shared_key_header) out.has_shared_key = true;
   if (name == key_header) out.key = value.text;
+  if (name == former_key_header) out.former_key = value.text;
   if (name == deadline_header) out.deadline = value.number;
   if (name == call_id_header) out.call_id = value.text;
   if (name == refused_header) out.is_refused = value.flag;

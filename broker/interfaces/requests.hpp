@@ -40,6 +40,8 @@ inline constexpr std::string_view first_open_header = "x-idempotency-open";
 inline constexpr std::string_view private_key_prefix = "posthorn.private.",
                                   shared_key_prefix = "posthorn.shared.";
 inline constexpr std::string_view shared_key_header = "x-shared-key";
+// Version 0.4 has recorded the request under this digest, if at all. It counts only beside a private key.
+inline constexpr std::string_view former_key_header = "x-former-key";
 // The node has generated the private key, and its caller waits until this time, by the clock for durations.
 inline constexpr std::string_view waits_until_header = "x-waits-until";
 // The replies to these generated keys have arrived, so the actor erases their records. The value is their digests in
@@ -81,6 +83,10 @@ inline constexpr std::string_view undone_header = "x-undone-at", retried_header 
 inline constexpr std::string_view reuse_header = "x-id-reuse";
 // The start of a child says how often its parent has continued as new.
 inline constexpr std::string_view continuations_header = "x-continuations";
+// The start of a child has this header (true) if the child may outlive its parent.
+inline constexpr std::string_view detached_header = "x-detached";
+// A start or a send may be delayed for this long.
+inline constexpr std::chrono::milliseconds delay_max = std::chrono::days{3653};
 // The child derives the idempotency keys of its steps from this number.
 inline constexpr std::string_view key_seed_header = "x-key-seed";
 // The message of a reminder has this header: see durable/state/reminder_marks.hpp.
@@ -120,7 +126,8 @@ inline constexpr std::string_view retry_type = "posthorn.retry";
 inline constexpr std::string_view skip_type = "posthorn.skip";
 // Ends a run without its compensations: {"reason": TEXT}.
 inline constexpr std::string_view terminate_type = "posthorn.terminate";
-// Starts a run, and replies at once: {"input": FIELDS, "reuse"?: POLICY, "signal"?: {"type": NAME, "body": FIELDS}}.
+// Starts a run, and replies at once: {"input": FIELDS, "reuse"?: POLICY, "delay"?: MILLISECONDS,
+// "signal"?: {"type": NAME, "body": FIELDS}}.
 inline constexpr std::string_view start_type = "posthorn.start";
 // Replies with the plan of a reset, and carries it out if it has that plan's token: {"step": NUMBER, "confirm"?: TOKEN}.
 inline constexpr std::string_view reset_type = "posthorn.reset";
@@ -178,6 +185,7 @@ struct options {
   std::uint64_t key_seed = 0;
   std::int64_t begin_by = 0;  // 0: none
   bool is_dead_letter = false;
+  std::string former_key{};
 
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };

@@ -76,6 +76,11 @@ send_rights::answer send_rights::check_receivers(const guarded_receivers& receiv
     if (!to.is_topic && (requests::is_run_query(type) || is_run_command(type))) {
       // An actor takes a message with a reserved correlation id for a reply, whatever its type.
       const bool is_reply = correlation_id_of(properties).value_or("").starts_with(reserved_name_prefix);
+      const auto& given = may_.permissions();
+      if (!is_reply &&
+          (type == requests::steps_type ? given.allows(permission::read, to.name)
+                                        : type == requests::cancel_type && may_cancel_run(given, to.name)))
+        continue;
       // The plan of a reset shows steps.
       if (requests::is_run_query(type) || type == requests::reset_type)
         no = check_run_request(to, /*only_reads=*/true);

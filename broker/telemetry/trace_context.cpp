@@ -42,11 +42,14 @@ std::optional<trace_context> trace_context::of(std::span<const std::byte> proper
   if (raw.find(parent_header) == std::string_view::npos) return std::nullopt;
   const auto headers = decode_table(bytes);
   if (!headers) return std::nullopt;
+  return of(text_at(*headers, parent_header), text_at(*headers, state_header));
+}
+
+std::optional<trace_context> trace_context::of(std::string parent, std::string state) {
+  if (!is_parent(parent)) return std::nullopt;
   trace_context out;
-  out.parent_ = text_at(*headers, parent_header);
-  if (!is_parent(out.parent_)) return std::nullopt;
-  out.state_ = text_at(*headers, state_header);
-  if (out.state_.size() > state_size_max) out.state_.clear();
+  out.parent_ = std::move(parent);
+  if (state.size() <= state_size_max) out.state_ = std::move(state);
   return out;
 }
 

@@ -31,6 +31,9 @@ public:
   // Reads the trace context from the properties of a message; returns nullopt if it has none.
   [[nodiscard]] static std::optional<trace_context> of(std::span<const std::byte> properties);
 
+  // Returns nullopt if `parent` is not a valid traceparent.
+  [[nodiscard]] static std::optional<trace_context> of(std::string parent, std::string state);
+
   // Returns the context of a child span whose id is derived from `seed`. The same seed gives the same span
   // id.
   [[nodiscard]] trace_context child(std::string_view seed) const;

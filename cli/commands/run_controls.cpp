@@ -16,7 +16,7 @@ namespace posthorn {
 namespace {
 
 struct run_control_options {
-  std::string name, input = "{}", reuse, type, fields = "{}", key;
+  std::string name, input = "{}", reuse, type, fields = "{}", key, delay;
   std::vector<std::string> kinds;
   std::uint32_t step = 0;
   bool is_confirmed = false, is_dry_run = false, wants_open = false;
@@ -57,6 +57,7 @@ exit_code start_one_run(const command_context& c, const run_control_options& o) 
   boost::json::object body;
   body["input"] = input->value;
   if (!o.reuse.empty()) body["reuse"] = o.reuse;
+  if (!o.delay.empty()) body["delay"] = std::chrono::milliseconds{*duration_from(o.delay)}.count();
   if (!o.type.empty()) body["signal"] = boost::json::object{{"type", o.type}, {"body", fields->value}};
   const auto reply = post_to_run(c, o, "/start", body, input->text + fields->text);
   if (!reply || c.is_json || !part(*reply, "started").is_bool()) return print_answer_of_run(c, reply);
@@ -210,6 +211,11 @@ void add_run_controls(CLI::App& group, command_context& context) {
   starting->add_option("--reuse", started->reuse, "If the run exists: join, refuse or new")
       ->check(CLI::IsMember({"join", "refuse", "new"}))
       ->option_text("POLICY");
+  starting->add_option("--delay", started->delay, "The run's code begins after this time")
+      ->check([](const std::string& given) {
+        return duration_from(given) ? "" : "use a duration such as 90s or 2h";
+      })
+      ->option_text("TIME");
   auto* const signal =
       starting->add_option("--signal", started->type, "Also send this signal or update")->option_text("TYPE");
   starting->add_option("--body", started->fields, "The fields of that message")

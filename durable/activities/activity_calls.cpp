@@ -374,7 +374,7 @@ private:
   static void apply_decision(queued_call& call, raw_turn& turn) {
     const auto& next = call.attempts.pending();
     if (call.is_skipped) throw turn_error{"the call was not started, because it had crashed a node before"};
-    if (next.what == decision::type::reject) throw permanent_failure{next.reason};
+    if (next.what == decision::type::reject) return turn.reject(next.reason);
     if (next.what != decision::type::succeed) throw turn_error{next.reason};
     try {
       call.last->reply(turn);

@@ -33,7 +33,7 @@ calls::attempt_end run_attempt(running_call& call, const activity_work& work, co
   } catch (const permanent_failure& thrown) {
     return {type::rejected, thrown.what()};
   } catch (const std::exception& thrown) {
-    return {type::failed, exception_text(thrown), 0, &typeid(thrown)};
+    return {type::failed, exception_text(thrown), 0, &typeid(thrown), retryable_failure::delay_of(thrown)};
   } catch (...) {
     return {type::failed,
             current_exception_text("a handler threw an exception that is not a std::exception")};

@@ -71,7 +71,7 @@ decision call::on_end(const attempt_end& how, bool is_overdue, std::int64_t now)
   so_far_.may_have_effect = true;
   if (how.what == type::done) return finish(decision::type::succeed, {});
   if (how.what == type::unstorable) return finish(decision::type::fail, how.reason);
-  if (how.what == type::failed && !was_stopped) return on_failure(how.reason, now);
+  if (how.what == type::failed && !was_stopped) return on_failure(how.reason, now, how.retry_after);
   if (how.what == type::empty && !was_stopped && ++so_far_.empty_ends >= empty_ends_max)
     return on_failure("the worker ends its tasks without a result", now);
   ++so_far_.lost;
@@ -97,10 +97,11 @@ decision call::on_crash(std::int64_t ran_for) {
   return out;
 }
 
-decision call::on_failure(std::string reason, std::int64_t now) {
+decision call::on_failure(std::string reason, std::int64_t now, std::int64_t retry_after) {
   blocked_until_ = 0;
   so_far_.crashes = so_far_.suspicion = so_far_.failed_trials = so_far_.empty_ends = 0;
   if (++so_far_.failed >= rules.attempts) return finish(decision::type::fail, std::move(reason));
+  if (retry_after != 0) return {decision::type::retry, now + retry_after, std::move(reason)};
   std::chrono::milliseconds delay{backoff_delay(rules.retry_min, so_far_.failed - 1, rules.retry_max)};
   if (auto random = rules.seed + (std::uint64_t{so_far_.failed} << 48U); rules.jitter != 0)
     delay =

@@ -71,6 +71,7 @@ struct attempt_end {
   std::string reason{};
   std::int64_t ran_for = 0;
   const std::type_info* thrown = nullptr;  // is set if C++ code in this process has thrown
+  std::int64_t retry_after = 0;            // A failure has asked for this delay. 0: the policy decides.
 };
 
 enum class permit_state : std::uint8_t { needless, missing, claiming, held };
@@ -126,7 +127,7 @@ private:
   enum class phase : std::uint8_t { idle, running, succeeded, failed };
 
   [[nodiscard]] decision on_crash(std::int64_t ran_for);
-  [[nodiscard]] decision on_failure(std::string reason, std::int64_t now);
+  [[nodiscard]] decision on_failure(std::string reason, std::int64_t now, std::int64_t retry_after = 0);
   [[nodiscard]] decision finish(decision::type how, std::string reason);
   void note_loss(std::int64_t now);
 

@@ -117,6 +117,9 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   auto when = asked.when;
   auto parts = parts_for(*where, message, asked.sent, when);
   parts.trace = trace ? &*trace : nullptr;
+  // The steps of a run stay in the trace of its start, also after a signal from another trace.
+  const auto of_run = kind_->is_workflow ? trace_of_run(state_.state) : std::nullopt;
+  if (of_run && (!trace || trace->trace_id() != of_run->trace_id())) parts.trace = &*of_run;
   parts.key = asked.options.key;
   node_turn turn{parts};
   turn.reply_directly(recent_);
@@ -161,11 +164,16 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     return ended(of(verdict::rejected, e.what()));
   } catch (const permanent_failure& e) {
     return ended(of(verdict::rejected, e.what()));
+  } catch (const turn_postponed& e) {
+    span.discard();
+    return {.what = verdict::failed, .why = e.what(), .is_postponed = true};
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
   } catch (const std::exception& e) {
-    return ended(
-        {.what = verdict::failed, .why = exception_text(e), .thrown = kind_->served ? nullptr : &typeid(e)});
+    return ended({.what = verdict::failed,
+                  .why = exception_text(e),
+                  .retry_delay = retryable_failure::delay_of(e),
+                  .thrown = kind_->served ? nullptr : &typeid(e)});
   } catch (...) {
     return ended(of(verdict::failed,
                     current_exception_text("a handler threw an exception that is not a std::exception")));
@@ -435,8 +443,9 @@ bool actor_handler::wants_snapshot() const {
 
 // The turn's part of the trace that its message belongs to.
 std::optional<trace_context> actor_handler::trace_of(const delivery& message) const {
-  const auto parent = trace_context::of(message.message->properties());
-  if (!parent) return std::nullopt;
+  auto parent = trace_context::of(message.message->properties());
+  // A span that nobody records would leave its children without a parent.
+  if (!parent || (!node_.on_span && node_.exporter == nullptr)) return parent;
   // Queries have no sequence number, so their correlation id tells them apart.
   const auto query = message.at.value == 0 ? correlation_id_of(message.message->properties()) : std::nullopt;
   return parent->child(name_ + '#' + std::to_string(message.at.value) + '.' +

@@ -28,6 +28,11 @@ std::string key_of_record(const requests::options& given, recorded_replies& repl
   if (given.key.starts_with(requests::private_key_prefix)) {
     // No earlier release has recorded a key with one of these.
     if (given.key_ttl != 0 || given.waits_until != 0) return given.key;
+    if (requests::is_digest_key(given.former_key) && !replies.find(given.key)) {
+      for (auto key : {std::string{requests::private_key_prefix} + given.former_key, given.former_key}) {
+        if (replies.find(key)) return key;
+      }
+    }
     const auto digest = given.key.substr(requests::private_key_prefix.size());
     return requests::is_digest_key(digest) && !replies.find(given.key) && replies.find(digest) ? digest
                                                                                                : given.key;

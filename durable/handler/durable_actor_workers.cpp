@@ -82,10 +82,12 @@ message_handler::answer actor_handler::run_remote(request& asked) {
   }
   if (result.is == state::ready) return play_result(asked);
   if (result.is == state::poison && message.at != sequence{}) note_poison(asked);
-  return run_turn(asked, [&result](raw_turn& turn, std::span<const std::byte>, body_format) {
+  auto out = run_turn(asked, [&result](raw_turn& turn, std::span<const std::byte>, body_format) {
     if (result.is == state::failed) throw turn_error{result.why};
     turn.reject(result.why);
   });
+  out.retry_delay = result.retry_delay;
+  return out;
 }
 
 message_handler::answer actor_handler::play_result(request& asked) {

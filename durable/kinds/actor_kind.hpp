@@ -9,6 +9,7 @@
 
 #include "access/shard_rule.hpp"
 #include "actors/supervisor_rules.hpp"
+#include "base/hook.hpp"
 #include "base/result.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
 
@@ -178,9 +179,10 @@ struct actor_kind {
   // The keys of `handlers` that a run keeps for its code. It answers the second.
   std::set<std::string, std::less<>> signals{}, updates{};
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
-  std::shared_ptr<const wait_checker> waits{};    // null if the node keeps no waits for its actors
-  bool is_strict = false;                         // see docs/services/strict.md
-  std::map<std::string, std::string> promised{};  // the type ids that its handle lists, with their names
+  std::shared_ptr<const wait_checker> waits{};       // null if the node keeps no waits for its actors
+  bool is_strict = false;                            // see docs/services/strict.md
+  std::map<std::string, std::string> promised{};     // the type ids that its handle lists, with their names
+  std::shared_ptr<const std::vector<hook>> hooks{};  // those of its service; null if there are none
 
   // Returns `refused` if it lacks a handler for one of these.
   [[nodiscard]] result<void> check_handle() const;

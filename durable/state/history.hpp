@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "durable/state/history_event.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <cstddef>
@@ -17,12 +18,6 @@ namespace posthorn {
 
 struct actor_kind;
 struct node_context;
-
-struct history_event {
-  std::uint64_t number = 0;     // 1, 2, 3, … for each actor
-  std::string type;             // the id of its schema: "0x…", 16 hexadecimal digits
-  std::vector<std::byte> body;  // a flat Cap'n Proto message
-};
 
 // Up to `count_max` events of an actor ("kind/id"), from the number `from` on, whether it is awake or not. Events that a
 // snapshot has made needless are gone, unless its kind keeps them. `refused`: this cannot be the name of an actor;

@@ -64,11 +64,12 @@ public:
     bool is_forgotten = false;                          // its timers end, and its stashed messages come again
     problem_kind problem = problem_kind::unknown_type;  // is listed if the verdict is `unknown`
     bool retries_unknown = false;                       // the messages with that verdict come again
-    // A handler that `prepares` applies the delivery limit itself, by these two.
+    // A handler that `prepares` applies the delivery limit itself, by these two. Any other may set the second.
     bool is_last_attempt = false;
     std::int64_t retry_delay = 0;            // milliseconds; 0: the mailbox's rules decide
     bool may_offer = false;                  // The turn has ended a step's call: see result_offers.hpp.
     const std::type_info* thrown = nullptr;  // is set if a handler in this process has thrown
+    bool is_postponed = false;               // It has failed with `turn_postponed`.
   };
 
   virtual ~message_handler() = default;

@@ -6,6 +6,7 @@
 #include "broker/node_context.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "durable/kinds/actor_owners.hpp"
@@ -67,6 +68,18 @@ bool may_be_run(const raw_turn& turn, std::string_view name) {
 bool marks_reminders(const raw_turn::parts& turn) {
   return turn.entries != nullptr && !turn.kind.is_workflow && !turn.kind.is_activity() &&
          !is_internal_actor(turn.kind.name) && turn.node.members_support_0_5();
+}
+
+// The first delayed message of a virtual host declares its scheduler.
+std::shared_ptr<queue_port> scheduler_for_turn(const node_context& node) {
+  if (!node.members_support_0_5()) throw turn_error{node_context::needs_upgrade("a delayed message").text};
+  const auto vhost = node.actors_vhost.lock();
+  if (!vhost) throw turn_error{"the node is stopping"};
+  std::vector<queue_ptr> unused;
+  if (const auto no = route_scheduled(node, *vhost, unused)) throw turn_error{no->text};
+  if (const auto scheduler = find_scheduler(*vhost)) return node.durable->port_for(*scheduler);
+  vhost->post(import_topology{{scheduler_declaration()}, [](const auto&) {}});
+  throw turn_postponed{"the exchange '" + std::string{scheduler_exchange} + "' is being declared"};
 }
 
 }  // namespace
@@ -139,8 +152,11 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   field_table headers;
   if (with.headers != nullptr && !with.headers->empty()) {
     properties.headers = with.headers;
-    if (p_.trace != nullptr || !with.schedule.empty() || with.is_change) headers = *with.headers;
+    if (p_.trace != nullptr || !with.schedule.empty() || with.is_change || with.delay.count() != 0)
+      headers = *with.headers;
   }
+  if (with.delay.count() != 0)
+    headers.add(std::string{scheduled_delay_header}, field_value::of_long(with.delay.count()));
   if (p_.trace != nullptr) p_.trace->add_to(headers);
   if (!with.schedule.empty())
     headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
@@ -174,10 +190,16 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
     throw turn_error{"a message is for actor '" + std::string{to} +
                      "', whose kind this program does not have yet: add the kind"};
   }
+  if (is_scheduled(message->properties())) [[unlikely]] {
+    if (is_name_of_router(to))
+      throw turn_error{"a message to the router '" + std::string{to} + "' cannot be delayed"};
+    targets.assign(1, scheduler_for_turn(p_.node));
+  }
   send_to(targets, message, must_exist, to);
 }
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
+  check_send_delay(with.delay);
   auto named = with;
   field_table sender;
   if (must_exist && !with.with_reply_to && with.headers == nullptr && may_be_run(*this, to)) {

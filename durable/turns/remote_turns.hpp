@@ -62,6 +62,7 @@ public:
     };
     state is = state::ready;
     std::string why{};
+    std::int64_t retry_delay = 0;  // A failed handler has asked for it.
   };
   // What the messages of the actor wait for.
   struct wait {

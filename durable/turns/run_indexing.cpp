@@ -24,6 +24,15 @@ bool has_run_ended(std::span<const std::byte> record) {
                                 stored_workflow::Run::State::COMPLETED;
 }
 
+std::optional<trace_context> trace_of_run(std::span<const std::byte> record) {
+  if (record.empty()) return std::nullopt;
+  auto reader = workflows::record_reader(record);
+  const auto run = reader.getRoot<stored_workflow::Run>();
+  if (!run.hasTraceparent() || run.getState() >= stored_workflow::Run::State::COMPLETED) return std::nullopt;
+  return trace_context::of(workflows::text_string(run.getTraceparent()),
+                           workflows::text_string(run.getTracestate()));
+}
+
 bool has_lost_steps(std::span<const std::byte> record) {
   return !record.empty() && workflows::record_reader(record).getRoot<stored_workflow::Run>().hasLostSteps();
 }

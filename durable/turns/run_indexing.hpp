@@ -3,6 +3,7 @@
 // Threads   the actor's; `facts_of_run` may be called on any.
 #pragma once
 
+#include "broker/telemetry/trace_context.hpp"
 #include "durable/state/actor_entries.hpp"
 
 #include <array>
@@ -27,6 +28,8 @@ struct run_facts {
 
 [[nodiscard]] run_facts facts_of_run(std::span<const std::byte> record);
 [[nodiscard]] bool has_run_ended(std::span<const std::byte> record);
+// Returns the trace context of the start of an open run, or nullopt if it has none.
+[[nodiscard]] std::optional<trace_context> trace_of_run(std::span<const std::byte> record);
 [[nodiscard]] bool has_lost_steps(std::span<const std::byte> record);
 // Returns true if both records have the same values in all indexes of a workflow.
 [[nodiscard]] bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other);

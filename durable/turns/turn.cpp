@@ -49,6 +49,12 @@ void check_body(const typed_message& m, const std::string& what) {
 
 }  // namespace
 
+void check_send_delay(std::chrono::milliseconds delay) {
+  if (delay.count() < 0 || delay > requests::delay_max)
+    throw turn_error{"a message cannot be delayed for " + std::to_string(delay.count()) +
+                     " ms: the delay must be from 0 to ten years"};
+}
+
 void raw_turn::check_delay(std::chrono::milliseconds delay, std::string_view name, const char* what) {
   if (delay.count() < 0) {
     throw turn_error{std::string{what} + " '" + std::string{name} +
@@ -103,6 +109,12 @@ std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequ
 std::optional<std::string_view> raw_turn::reply_to() const { return reply_to_of(message().properties()); }
 std::optional<std::string_view> raw_turn::correlation_id() const {
   return correlation_id_of(message().properties());
+}
+
+std::string raw_turn::traceparent() const {
+  if (context_ != nullptr) return context_->trace != nullptr ? context_->trace->traceparent() : "";
+  const auto trace = trace_context::of(message().properties());
+  return trace ? trace->traceparent() : "";
 }
 
 body_format raw_turn::format() const { return body_format_of(message()); }

@@ -18,6 +18,7 @@
 #include "broker/telemetry/trace_context.hpp"
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/call_options.hpp"
+#include "durable/turns/failures.hpp"
 #include "mailbox/message/reply_address.hpp"
 #include "mailbox/queue/delivery.hpp"
 
@@ -47,29 +48,6 @@ struct outgoing;
 struct queue_port;
 enum class run_event : std::uint8_t;
 
-class turn_error : public std::runtime_error {
-public:
-  using std::runtime_error::runtime_error;
-};
-
-// The body is not what its type says. It is not tried again: the message goes to the dead letters.
-class unreadable_message : public turn_error {
-public:
-  using turn_error::turn_error;
-};
-
-// Thrown by a handler or an activity for which a retry is useless: the message is dead-lettered at once.
-class permanent_failure : public turn_error {
-public:
-  using turn_error::turn_error;
-};
-
-// The run of a workflow cannot go on with this code. The message waits, and the reason is listed as a problem.
-class run_stopped : public turn_error {
-public:
-  using turn_error::turn_error;
-};
-
 // A message as it is to be sent: its type, and its body as a flat Cap'n Proto message, or as JSON.
 struct typed_message {
   std::string type;                         // "0x…", 16 hexadecimal digits; of JSON the name of the struct
@@ -77,6 +55,8 @@ struct typed_message {
   body_format format = body_format::capnp;  // what the body is written in
 };
 
+// Throws `turn_error` unless a message may be delayed for this time.
+void check_send_delay(std::chrono::milliseconds delay);
 // Returns the reason in such a reply.
 [[nodiscard]] std::string error_in(const envelope& reply);
 // The correlation ids of this actor's questions begin with this.
@@ -135,6 +115,7 @@ public:
     std::string_view message_id{};
     std::chrono::milliseconds expiration{0};  // 0: never
     bool is_urgent = false;
+    std::chrono::milliseconds delay{0};  // The message waits this long in the scheduler of the virtual host.
   };
   enum class reply_way : std::uint8_t {
     now,       // to the request of this turn
@@ -159,6 +140,8 @@ public:
   [[nodiscard]] const envelope& message() const noexcept { return *facts_.message.message; }
   [[nodiscard]] std::optional<std::string_view> reply_to() const;
   [[nodiscard]] std::optional<std::string_view> correlation_id() const;
+  // Returns the W3C trace context that the turn continues, or an empty string.
+  [[nodiscard]] std::string traceparent() const;
 
   // To an actor ("kind/id") or a queue.
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});

@@ -36,6 +36,7 @@ constexpr std::int64_t stale_time = 1'000'000;
 
 // While one message after the other fails, the next one is tried after so long at most.
 constexpr std::chrono::milliseconds slowest_trial{1000};
+constexpr std::chrono::milliseconds postponed_delay{20};
 
 // If the message was given up just now, its dead letter says why.
 void note_death(effects& fx, sequence at, const std::string& why) {
@@ -233,7 +234,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     const auto end = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
     if (end >= turn_end::pending) [[unlikely]] {
       note_wait(end, begun);
-      if (is_pending_) break;
+      if (is_pending_ || end == turn_end::postponed) break;
       continue;
     }
     ++unwritten_;
@@ -460,24 +461,35 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   }
   // The messages behind it keep their order, and are not to blame.
   give_back_untaken(fx);
+  if (answer.is_postponed) {
+    box_.give_back(own_, which, fx, blame::no);
+    pause_turns(now, postponed_delay);
+    return turn_end::postponed;
+  }
+  const bool keeps_order = port_.rules()->retry == mailbox_rules::delayed_retry::disabled;
   if (answer.is_last_attempt) {
     box_.give_up(own_, which, fx, blame::yes);
-  } else if (answer.retry_delay != 0) {
+  } else if (answer.retry_delay != 0 && handler_->prepares()) {
     box_.retry_at(own_, which, now + answer.retry_delay);
   } else {
+    if (answer.retry_delay != 0 && !keeps_order) box_.modify(own_, which, {.due = now + answer.retry_delay});
     box_.give_back(own_, which, fx, blame::yes, now);
   }
   note_death(fx, message.at, answer.why);
   failed_ = std::move(answer.why);
   if (answer.thrown != nullptr) *failed_ += frame_of_handler(*handler_, *message.message, *answer.thrown);
-  wait_after_failure(now, message.attempts);
+  if (answer.retry_delay != 0 && keeps_order && !handler_->prepares() &&
+      (fx.dead_letters.empty() || fx.dead_letters.back().at != message.at)) {
+    pause_turns(now, std::chrono::milliseconds{answer.retry_delay});
+  } else {
+    wait_after_failure(now, message.attempts);
+  }
   return turn_end::failed;
 }
 
 turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
-  // A timer whose turn may have to wait stays set until that has run.
-  const auto due = remote_ != nullptr ? *timers_.waiting() : timers_.take();
-  if (remote_ == nullptr) port_.turns.on_timer_taken(due);
+  // The turn may have to wait, so the timer stays set until that has run.
+  const auto due = *timers_.waiting();
   delivery message;
   message.to = own_;
   message.message = due.message;
@@ -487,7 +499,12 @@ turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::in
     if (answer.changed) box_.demand_batch();
     return turn_end::pending;
   }
-  if (remote_ != nullptr) port_.turns.on_timer_taken(timers_.take());
+  if (answer.is_postponed) {
+    give_back_untaken(fx);
+    pause_turns(now, postponed_delay);
+    return turn_end::postponed;
+  }
+  port_.turns.on_timer_taken(timers_.take());
   switch (answer.what) {
     case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return turn_end::taken;
     case message_handler::verdict::rejected:
@@ -569,6 +586,10 @@ void turn_runner::wait_after_failure(std::int64_t now, std::uint32_t attempts) {
   } else if (attempts == 0 && !handler_->has_independent_messages() && failures_in_row_++ != 0) {
     delay = pause_after(failures_in_row_ - 2, slowest_trial);
   }
+  pause_turns(now, delay);
+}
+
+void turn_runner::pause_turns(std::int64_t now, std::chrono::milliseconds delay) {
   from_ = now + delay.count();
   self_->delayed_send(self_, delay + std::chrono::milliseconds{1}, tick{next_turn_tick});
 }

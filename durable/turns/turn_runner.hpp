@@ -142,7 +142,7 @@ private:
     outgoing sent;  // is empty between turns
     std::shared_ptr<const topology> where;
   };
-  enum class turn_end : std::uint8_t { taken, failed, pending, parked };
+  enum class turn_end : std::uint8_t { taken, failed, pending, parked, postponed };
   turn_end take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
   [[nodiscard]] bool make_offer(const delivery& request, outgoing& sent, std::int64_t now);
   turn_end end_offered_turn(outgoing& sent, message_handler::answer& answer, outgoing& to, effects& fx);
@@ -157,6 +157,7 @@ private:
   void keep_prepared(effects& from);
   void give_back_untaken(effects& fx);
   void wait_after_failure(std::int64_t now, std::uint32_t attempts);
+  void pause_turns(std::int64_t now, std::chrono::milliseconds delay);
   [[nodiscard]] std::chrono::milliseconds pause_after(std::uint32_t failures,
                                                       std::chrono::milliseconds most) const;
   void tell_of_failures();

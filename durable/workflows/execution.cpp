@@ -3,6 +3,7 @@
 #include "base/exception_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
+#include "durable/activities/running_call.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/portable_exceptions.hpp"
@@ -30,6 +31,23 @@ public:
 private:
   std::vector<std::shared_ptr<const void>>* const outer_;
 };
+
+function_ptr with_hooks(function_ptr function, std::shared_ptr<const std::vector<hook>> hooks,
+                        hook_info step) {
+  return std::make_shared<const local_function>(
+      [function = std::move(function), hooks = std::move(hooks), step = std::move(step)](
+          running_call& call, const value_ptr& undone) {
+        auto info = step;
+        info.attempts = call.request.attempts;
+        info.traceparent = call.traceparent;
+        value_ptr result;
+        detail::run_with_hooks(*hooks, std::move(info), [&] {
+          result = (*function)(call, undone);
+          return std::string{};
+        });
+        return result;
+      });
+}
 
 }  // namespace
 
@@ -158,14 +176,43 @@ void execution::run_next() {
   next.is_start ? next.of->start(*this) : next.of->on_part_ended(*this);
 }
 
+// Code that has gone on from the last entry has done so before, unless that is its input or its cancellation.
+bool execution::repeats() const noexcept {
+  if (rules_.is_check || next_ < history_.size()) return true;
+  return history_.size() > 1 && new_entries_.empty() && !is_cancellation(history_.size() - 1);
+}
+
+bool execution::is_replaying() const noexcept { return !is_running_ || repeats(); }
+
 void execution::run_ready() {
+  if (!rules_.hooks) return run_until_waiting();
+  try {
+    const hook_info info{hook_type::workflow, name_, name_.substr(0, name_.find('/')), 0, repeats()};
+    detail::run_with_hooks(*rules_.hooks, info, [this] {
+      const bool had_ended = root_->has_ended();
+      run_until_waiting();
+      const auto how = had_ended ? std::nullopt : ending();
+      return how && how->end != step_end::done ? how->reason : std::string{};
+    });
+  } catch (const run_stopped&) {
+    throw;
+  } catch (...) {
+    stop("a hook threw an exception: " + current_exception_text());
+  }
+}
+
+void execution::run_until_waiting() {
   is_running_ = true;
   with_portable_exceptions([this] {
     const oversight_scope collecting{oversights_};
     const keeping_scope keeping{kept_};
     for (;;) {
       if (!oversights_.empty()) report_oversights();
-      if (ready_.empty() || is_over() || has_stopped()) break;
+      if (is_over() || has_stopped()) break;
+      if (ready_.empty()) {
+        if (conditions_.empty() || !release_condition()) break;
+        continue;
+      }
       run_next();
       if (is_over()) check_end();
       if (continuation_) unwind();
@@ -211,10 +258,22 @@ void execution::start_cleanup(std::string reason) {
   }
   open_.clear();
   unpaired_.clear();
+  conditions_.clear();
+  signal_loops_.clear();
   cancelled_root_ = std::exchange(root_, std::make_shared<cleanup_wait>(std::move(parts), std::move(reason)));
   root_->is_awaited_ = true;
   ready_ = {{root_, true}};
   run_ready();
+}
+
+void execution::detach(step_wait& child) {
+  if (child.spec.kind != step_kind::child || child.is_awaited_ || child.undo)
+    throw std::invalid_argument{"cannot detach " + step_in_source(child.spec, child.line) +
+                                ": it must be a child that has no undo and has not started"};
+  child.spec.is_detached = child.is_used_ = true;
+  if (!accepts_steps()) return;
+  child.is_awaited_ = child.has_started_ = true;
+  child.start(*this);
 }
 
 void execution::continue_with(value_ptr input) {
@@ -313,6 +372,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   spec.due = keeps_deadline() && spec.until == 0 ? step->due_.value_or(present() + spec.limit.count()) : 0;
   spec.due_on_clock = 0;
   spec.has_undo = step->undo != nullptr;
+  if (spec.kind == step_kind::signal) check_not_handled(*step);
   const auto* const recorded = start_step(spec, step->line);
   if (has_stopped() || (recorded == nullptr && is_cancellation(next_))) return 0;
   if (recorded != nullptr) {
@@ -326,7 +386,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   }
   if (step->function) {
     spec.function_step = step_count_;
-    add_function(step->function);
+    add_function(spec.name, step->function);
   }
   spec.started_at = recorded != nullptr ? recorded->at : present();
   step->due_by_start_ = spec.until != 0 ? spec.until : spec.started_at + spec.limit.count();
@@ -339,7 +399,8 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
 }
 
 // It belongs to the step that has just started.
-void execution::add_function(function_ptr function) {
+void execution::add_function(const std::string& name, function_ptr function) {
+  if (rules_.hooks) function = with_hooks(std::move(function), rules_.hooks, {hook_type::step, name_, name});
   if (!functions_) functions_ = std::make_shared<function_table>();
   functions_->add(step_count_, std::move(function));
   if (!new_entries_.empty() && new_entries_.back().step == step_count_)
@@ -354,7 +415,8 @@ void execution::start_undo(step_wait& of) {
     return stop_later("its history has " + step_in_words(of.spec) + " as step " + std::to_string(undone) +
                       " without an undo, where the code has one" + of.line.as_frame());
   start_step(of.undo->spec, of.line);
-  if (of.undo->function && step_count_ != undone && !has_stopped()) add_function(of.undo->function);
+  if (of.undo->function && step_count_ != undone && !has_stopped())
+    add_function(of.undo->spec.name, of.undo->function);
 }
 
 void execution::close(std::uint32_t step) {
@@ -380,6 +442,7 @@ const history_entry* execution::start_step(step_spec& spec, source_line line) {
     return nullptr;
   };
   if (is_in_run_once_) return stopped("the function of a `run` step starts another step");
+  if (is_in_condition_) return stopped("the predicate of a condition starts a step");
   if (step_count_ + (spec.has_undo ? 1 : 0) >= steps_max)
     return stopped("it has " + std::to_string(steps_max) +
                    " steps: use continue_as_new to bound its history");

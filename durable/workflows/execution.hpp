@@ -9,6 +9,7 @@
 // Errors    `run_stopped`, after which only its new entries are of use.
 #pragma once
 
+#include "base/hook.hpp"
 #include "durable/workflows/run_code.hpp"
 #include "durable/workflows/waits.hpp"
 
@@ -24,6 +25,9 @@
 
 namespace posthorn::workflows {
 
+class condition_wait;
+class signal_loop;
+
 // Such as "ask 'show/s7' with Hold for Held".
 [[nodiscard]] std::string step_in_words(const step_spec& spec);
 // Such as "ask 'Hold' at shop.cpp:12". It is the same in every run.
@@ -38,6 +42,7 @@ struct code_rules {
   bool is_strict = false;
   const revision_map* revisions = nullptr;  // outlives the execution; may be null
   bool is_check = false;                    // The check before a deploy also reports what may be harmless.
+  std::shared_ptr<const std::vector<hook>> hooks{};
 };
 
 class execution final : public run_code {
@@ -49,7 +54,7 @@ public:
 
   // `code` outlives it. Without one, only the first form of `replay` works.
   explicit execution(std::string name, const body* code = nullptr, code_rules rules = {})
-      : name_{std::move(name)}, code_{code}, rules_{rules} {}
+      : name_{std::move(name)}, code_{code}, rules_{std::move(rules)} {}
   ~execution() override;
   execution(const execution&) = delete;
   execution& operator=(const execution&) = delete;
@@ -116,6 +121,12 @@ public:
   // The code runs at a cancellation, if it still exists then.
   void on_cancel(const std::shared_ptr<const cleanup_code>& code);
   void stop_later(const std::string& why);
+  // Returns true if the code repeats what it has done before.
+  [[nodiscard]] bool is_replaying() const noexcept;
+  // Starts a child that is never cancelled.
+  void detach(step_wait& child);
+  void add_signal_handler(const std::shared_ptr<signal_loop>& loop);
+  void remove_signal_handler(signal_loop& loop);
 
   // --- for the waits ---
 
@@ -136,6 +147,11 @@ public:
   void keep_running(const std::shared_ptr<wait>& which);
   std::uint32_t open(std::shared_ptr<step_wait> step);
   void close(std::uint32_t step);
+  // The condition is evaluated whenever the code waits.
+  void watch_condition(const std::shared_ptr<condition_wait>& which) { conditions_.push_back(which); }
+  [[nodiscard]] bool evaluate(const std::function<bool()>& predicate);
+  // The code ends as if its outermost coroutine had thrown the current exception.
+  void end_with_exception();
   // The code may catch the exception, but the run stops all the same.
   [[noreturn]] void stop(const std::string& why) override;
 
@@ -157,12 +173,14 @@ private:
   [[nodiscard]] bool is_over() const noexcept { return root_->has_ended() || continuation_; }
   // The time of new entries, from which their deadlines count. After an outage, it is later than `now`.
   [[nodiscard]] std::int64_t present() const noexcept { return std::max(turn_at_, last_event_at_); }
+  [[nodiscard]] bool repeats() const noexcept;
   void take_rules_of(const history_entry& entry);
   void run_ready();
+  void run_until_waiting();
   void run_next();
   void end_step(std::uint32_t step, step_outcome outcome);
   void unwind();
-  void add_function(function_ptr function);
+  void add_function(const std::string& name, function_ptr function);
   void start_undo(step_wait& of);
   // Returns the recorded entry, or null if the step is new or has stopped the run.
   const history_entry* start_step(step_spec& spec, source_line line = {});
@@ -173,6 +191,11 @@ private:
   [[nodiscard]] bool is_cancellation(std::size_t at) const {
     return at < history_.size() && history_[at].step == cancel_step_ && history_[at].is_delivery();
   }
+
+  // --- background_waits.cpp ---
+  // Ends the first condition that holds. Returns false if there is none.
+  [[nodiscard]] bool release_condition();
+  void check_not_handled(const step_wait& step);
 
   // --- execution_guards.cpp ---
   // Moves on to the entry that matches, if the entries before it belong to version guards that this code lacks.
@@ -221,13 +244,15 @@ private:
   std::uint32_t cancel_step_ = 0;
   std::uint32_t steps_after_stop_ = 0;
   std::vector<std::weak_ptr<const cleanup_code>> cleanups_;
+  std::vector<std::weak_ptr<signal_loop>> signal_loops_;
+  std::vector<std::weak_ptr<condition_wait>> conditions_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;
   std::exception_ptr traced_;  // `frames_` are those of this exception.
   std::string frames_;
   std::shared_ptr<function_table> functions_;
   std::vector<std::shared_ptr<const void>> kept_;  // see `keep_for_run`
-  bool is_running_ = false, is_in_run_once_ = false, resumes_losers_ = false;
+  bool is_running_ = false, is_in_run_once_ = false, is_in_condition_ = false, resumes_losers_ = false;
   bool is_in_order_ = false, is_after_old_event_ = false;  // The last event has a `since`, or is one of 0.4.
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;

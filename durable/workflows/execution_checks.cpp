@@ -146,7 +146,7 @@ void execution::check_end() {
   if (!continuation_ && root_->has_failed()) return;
   for (auto one = open_.upper_bound(step_count_at_event_); one != open_.end(); ++one) {
     const auto& step = *one->second;
-    if (traits_of(step.spec.kind).is_cancellable)
+    if (step.spec.is_cancellable())
       oversight_scope::add({"its code ends before " + step_in_source(step.spec, step.line) +
                             " can run. Await it, or use `w.send` for work that outlives the run"});
   }

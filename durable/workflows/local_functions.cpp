@@ -227,6 +227,7 @@ private:
     out->idempotency_key = key_of_function(turn.self(), spec);
     out->activity = turn.context().kind.name;
     out->type = spec.name;
+    out->traceparent = turn.traceparent();
     out->timeout = state.rules.timeout;
     out->heartbeat_timeout = state.rules.heartbeat_timeout;
     out->queue = port_.weak_from_this();

@@ -181,6 +181,7 @@ bool run_turn::refuse_if_mixed(const std::string& what) {
 }
 
 void run_turn::leave_code() {
+  run_.begins_at = 0;
   if (run_.state == run_state::none) {
     run_.started_at = turn_.now();
     begin_history(nullptr);

@@ -69,6 +69,8 @@ void encode_options(stored::Options::Builder out, const step_spec& spec) {
   out.setAnswers(spec.answers);
   out.setRefusal(spec.refusal);
   out.setUndoneAt(spec.undone_at.value_or(-1));
+  out.setDelay(spec.delay);
+  out.setIsDetached(spec.is_detached);
 }
 
 void decode_options(stored::Options::Reader in, step_spec& spec) {
@@ -84,6 +86,8 @@ void decode_options(stored::Options::Reader in, step_spec& spec) {
   spec.answers = in.getAnswers();
   spec.refusal = text_string(in.getRefusal());
   if (in.getUndoneAt() >= 0) spec.undone_at = in.getUndoneAt();
+  spec.delay = in.getDelay();
+  spec.is_detached = in.getIsDetached();
 }
 
 void encode_controls(stored::Run::Builder out, const run_record& run) {
@@ -93,6 +97,9 @@ void encode_controls(stored::Run::Builder out, const run_record& run) {
   out.setContinuations(run.continuations);
   out.setParentContinuations(run.parent_continuations);
   out.setResets(run.resets);
+  out.setBeginsAt(run.begins_at);
+  if (!run.traceparent.empty()) out.setTraceparent(run.traceparent);
+  if (!run.tracestate.empty()) out.setTracestate(run.tracestate);
   out.setResetStep(run.reset_step);
   if (!run.reset_token.empty()) out.setResetToken(run.reset_token);
   if (run.attributes.empty()) return;
@@ -110,6 +117,9 @@ void decode_controls(stored::Run::Reader in, run_record& run) {
   run.continuations = in.getContinuations();
   run.parent_continuations = in.getParentContinuations();
   run.resets = in.getResets();
+  run.begins_at = in.getBeginsAt();
+  run.traceparent = text_string(in.getTraceparent());
+  run.tracestate = text_string(in.getTracestate());
   run.reset_step = in.getResetStep();
   run.reset_token = text_string(in.getResetToken());
   for (const auto one : in.getAttributes())

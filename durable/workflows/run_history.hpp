@@ -65,6 +65,8 @@ struct run_record {
   std::uint64_t key_state = 0;
   std::int64_t last_since = 0;
   bool had_unknown_outcome = false;
+  std::int64_t begins_at = 0;
+  std::string traceparent{}, tracestate{};
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {

@@ -9,6 +9,7 @@
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/start_request.hpp"
 
 namespace posthorn::workflows {
 
@@ -55,7 +56,7 @@ bool run_turn::keep_message(step_kind kind, const value& message) {
 }
 
 void run_turn::offer_messages() {
-  if (run_.state != run_state::running) return history_.save();
+  if (run_.state != run_state::running || run_.begins_at != 0) return history_.save();
   with_execution([this](run_code& code) { advance(code); });
 }
 
@@ -110,7 +111,8 @@ void run_turn::decline(const std::string& why) {
   const bool waits =
       !caller.to.empty() && (requests::options::of(turn_.message().properties()).replies_always ||
                              !turn_.context().node.durable->knows(caller.to));
-  if (!waits) return turn_.reject(why);
+  // The parent of a detached child may have ended.
+  if (!waits || start_headers::of(turn_.message().properties()).is_detached) return turn_.reject(why);
   turn_.reply_refusal(caller, why, raw_turn::reply_way::now);
   if (run_.state == run_state::none && stop_reason(turn_).empty()) turn_.forget();
 }

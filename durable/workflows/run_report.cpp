@@ -72,6 +72,8 @@ json::object shown_options(const step_spec& spec) {
     given.timeout = spec.policy.timeout;
   }
   json::object out;
+  if (spec.delay != 0) out["delay"] = spec.delay;
+  if (spec.is_detached) out["detached"] = true;
   if (given.attempts != 0) out["attempts"] = given.attempts;
   if (given.retry_min != 0) out["retry_min"] = given.retry_min;
   if (given.retry_max != 0) out["retry_max"] = given.retry_max;
@@ -197,6 +199,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
                                                : to_string(run.state);
   out["problem"] = text_or_null(problem.empty() ? run.warning : problem);
   out["started_at"] = time_or_null(run.started_at);
+  out["begins_at"] = time_or_null(run.begins_at);
   out["ended_at"] = time_or_null(run.ended_at);
   if (!run.release.empty()) out["release"] = run.release;
   out["retries"] = run.retries;

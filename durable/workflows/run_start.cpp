@@ -37,6 +37,8 @@ void run_turn::on_start_request(std::span<const std::byte> body) {
   if (decline_if_mixed("this way to start a run")) return;
   auto asked = start_request::of(turn_.context().kind, body);
   check_size(asked.input);
+  if (asked.delay.count() != 0 && !turn_.context().node.members_support_0_5())
+    return decline(node_context::needs_upgrade("a delayed start").text);
   if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
   const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
   if (!only_signals &&
@@ -51,8 +53,22 @@ void run_turn::on_start_request(std::span<const std::byte> body) {
     return decline(std::string{run_ended_reason});
   if (asked.message && !keep_message(asked.read_by, *asked.message)) return;
   if (asked.read_by != step_kind::update) reply_json(starts ? R"({"started":true})" : R"({"started":false})");
+  if (starts && asked.delay.count() != 0) {
+    run_.begins_at = turn_.now() + asked.delay.count();
+    turn_.remind_step(run_reminder, asked.delay, steps_.correlation_of(0));
+    return history_.save();
+  }
   if (starts) return with_execution(nullptr, /*is_new=*/true);
   if (asked.message) offer_messages();
+}
+
+// The history begins again, so that the time of the code begins now. It must not go back for a signal that has waited.
+void run_turn::end_delay() {
+  run_.begins_at = 0;
+  begin_history(history_.read().front().spec.input, run_.key_state);
+  run_.last_since = turn_.now();
+  wake_later();
+  history_.save();
 }
 
 void run_turn::begin_run(value input) {
@@ -60,6 +76,10 @@ void run_turn::begin_run(value input) {
   run_.state = run_state::running;
   run_.started_at = turn_.now();
   if (run_.parent == run_record::no_parent) run_.starter = sender_of_message(turn_);
+  if (const auto* const trace = turn_.context().trace) {
+    run_.traceparent = trace->traceparent();
+    run_.tracestate = trace->state();
+  }
   turn_.count(run_event::started);
   const bool is_child = run_.parent != run_record::no_parent;
   begin_history(std::make_shared<const value>(std::move(input)),

@@ -31,7 +31,7 @@ std::string attempt_reminder_of(std::uint32_t step) { return "attempt " + std::t
 
 bool may_be_running(const history_entry& ended) {
   const auto how = ended.outcome.end;
-  if (how == step_end::done) return false;
+  if (how == step_end::done || ended.spec.is_detached) return false;
   // An activity may give a call up while an attempt that has timed out goes on.
   if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal || ended.outcome.is_repeat;
   if (ended.spec.kind == step_kind::function) return true;
@@ -77,6 +77,8 @@ void run_steps::address(history_entry& start) const {
   if ((spec.is_function() || spec.has_undo) && !turn_.context().kind.reads_only_json() &&
       !turn_.context().node.members_support_0_5())
     throw turn_error{node_context::needs_upgrade("a local step or an undo in C++").text};
+  if ((spec.delay != 0 || spec.is_detached) && !turn_.context().node.members_support_0_5())
+    throw turn_error{node_context::needs_upgrade("a delayed message or a detached child").text};
   if (spec.kind != step_kind::call && spec.kind != step_kind::compensate && spec.kind != step_kind::function)
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
@@ -143,7 +145,8 @@ void run_steps::post(const history_entry& start, bool is_retry) {
                            ? typed_message{type_text(input.type), input.body}
                            : typed_message{input.json_type, input.body, body_format::json};
   if (spec.kind == step_kind::publish) return turn_.publish_raw(spec.name, spec.routing_key, message);
-  if (!gets_reply(spec)) return turn_.post_raw(spec.name, message, {});
+  if (!gets_reply(spec))
+    return turn_.post_raw(spec.name, message, {.delay = std::chrono::milliseconds{spec.delay}});
   const auto receiver = receiver_of(spec);
   if (spec.kind == step_kind::call && !turn_.is_actor(receiver))
     throw turn_error{"there is no activity " + in_quotes(spec.name) + ": add it"};
@@ -174,6 +177,7 @@ void run_steps::add_child_headers(const history_entry& start, bool is_retry, fie
   if (const auto at = spec.undone_at.value_or(run.undone_at); at != 0)
     to.set(requests::undone_header, field_value::of_long(at));
   if (is_retry) to.set(requests::retried_header, field_value::of_bool(true));
+  if (spec.is_detached) to.set(requests::detached_header, field_value::of_bool(true));
   if (spec.reuse) to.set(requests::reuse_header, field_value::of_string(to_string(*spec.reuse)));
   if (run.continuations != 0)
     to.set(requests::continuations_header,

@@ -35,7 +35,8 @@ struct run_turn::kept_execution {
 std::unique_ptr<execution> make_execution(const raw_turn& turn, const workflow_definition& workflow) {
   if (const auto crash = turn.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
   return std::make_unique<execution>(turn.self(), &workflow.code,
-                                     code_rules{turn.context().kind.is_strict, &workflow.revisions});
+                                     code_rules{turn.context().kind.is_strict, &workflow.revisions,
+                                                /*is_check=*/false, turn.context().kind.hooks});
 }
 
 run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow)
@@ -203,6 +204,7 @@ void run_turn::on_reply() {
     return host_ != nullptr ? on_attempt(step, std::string{correlation})
                             : on_local_attempt(step, std::string{correlation});
   if (correlation != steps_.correlation_of(step)) return;
+  if (run_.begins_at != 0) return step == 0 && !is_reply_only ? end_delay() : void();
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
     const bool is_due = text_property(turn_.message().properties(), property::type) == requests::due_type;
     // A reminder comes after all messages of its own millisecond.
@@ -342,7 +344,7 @@ void run_turn::advance(run_code& code, unsigned events_max) {
   if (!ending && !code.continuation()) return;
   // A send must not get lost with the end of its run.
   for (auto one = history_.unsent.first_after(0); one; one = history_.unsent.first_after(one->step)) {
-    if (!has_outcome(one->spec.kind)) return steps_.send_omitted();
+    if (!has_outcome(one->spec.kind) || one->spec.is_detached) return steps_.send_omitted();
   }
   const bool has_failed = ending && ending->end != step_end::done;
   if (run_.is_cleaning_up()) return end_cleanup(has_failed ? "failed: " + ending->reason : "");
@@ -405,7 +407,7 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
       first_deadline_ = std::min(first_deadline_, clock_.deadline_of(*open));
     }
     // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
-    if (traits_of(entry.spec.kind).is_cancellable && (ends_run || ended.contains(entry.step))) {
+    if (entry.spec.is_cancellable() && (ends_run || ended.contains(entry.step))) {
       steps_.omit(std::move(entry));
     } else {
       steps_.send(entry);

@@ -75,7 +75,7 @@ public:
 private:
   struct kept_execution;
 
-  // Its step is 0. It starts the code after a continuation, and forgets a run that has ended.
+  // Its step is 0. It starts the code after a delay or a continuation, and forgets a run that has ended.
   static constexpr std::string_view run_reminder = "run";
 
   // --- run_turn.cpp ---
@@ -136,6 +136,7 @@ private:
   [[nodiscard]] bool is_from_parent() const;
   [[nodiscard]] run_restart restart_for_parent();
   void begin_run(value input);
+  void end_delay();
   [[nodiscard]] bool add_caller();
   void note_joiner();
 

@@ -47,6 +47,14 @@ std::string start_string(std::string_view json) {
   return parsed.is_string() ? std::string{parsed.get_string()} : std::string{};
 }
 
+std::chrono::milliseconds start_delay(std::string_view json) {
+  const auto parsed = parse_json(json).value;
+  const auto* const count = parsed.if_int64();
+  if (count == nullptr || *count < 0 || *count > requests::delay_max.count())
+    throw unreadable_message{"the delay of a start must be a whole number of milliseconds, up to ten years"};
+  return std::chrono::milliseconds{*count};
+}
+
 value start_value(const actor_kind& kind, const std::string& type, std::string_view json) {
   const auto body = std::as_bytes(std::span{json.empty() ? std::string_view{"{}"} : json});
   if (kind.reads_only_json()) return json_value_of(type, body);
@@ -65,19 +73,23 @@ start_headers start_headers::of(std::span<const std::byte> properties) {
     out.reuse = reuse_named(as_string(*policy).value_or(""));
   if (const auto* const count = headers->find(requests::continuations_header))
     out.parent_continuations = static_cast<std::uint64_t>(as_integer(*count).value_or(0));
+  out.is_detached = headers->find(requests::detached_header) != nullptr;
   return out;
 }
 
 start_request start_request::of(const actor_kind& kind, std::span<const std::byte> body) {
   const auto is_given = [](std::string_view text) { return !text.empty() && text != "null"; };
-  const auto [input, reuse, signal] = start_fields<3>(start_text(body), {"input", "reuse", "signal"});
+  const auto [input, reuse, signal, delay] =
+      start_fields<4>(start_text(body), {"input", "reuse", "signal", "delay"});
   start_request out{start_value(kind, kind.workflow_input, input)};
   if (is_given(reuse)) out.reuse = reuse_named(start_string(reuse));
+  if (is_given(delay)) out.delay = start_delay(delay);
   if (!is_given(signal)) return out;
   const auto [name, fields] = start_fields<2>(signal, {"type", "body"});
   const auto type = start_string(name);
   if (kind.updates.contains(type)) {
     out.read_by = step_kind::update;
+    if (out.delay.count() != 0) throw unreadable_message{"a start with an update cannot have a delay"};
   } else if (!kind.signals.contains(type)) {
     throw unreadable_message{"the workflow " + in_quotes(kind.name) + " has no signal or update " +
                              in_quotes(cut_between_characters(type, 100))};

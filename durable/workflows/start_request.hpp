@@ -14,6 +14,7 @@ namespace posthorn::workflows {
 struct start_headers {
   std::optional<id_reuse> reuse{};
   std::uint64_t parent_continuations = 0;
+  bool is_detached = false;
 
   [[nodiscard]] static start_headers of(std::span<const std::byte> properties);
 };
@@ -24,6 +25,7 @@ struct start_request {
   std::optional<id_reuse> reuse{};
   std::optional<value> message{};
   step_kind read_by = step_kind::signal;  // says whether the message is a signal or an update
+  std::chrono::milliseconds delay{0};
 
   [[nodiscard]] static start_request of(const actor_kind& kind, std::span<const std::byte> body);
 };

@@ -141,10 +141,18 @@ struct step_spec {
   std::int64_t due = 0;           // the date at which `limit` passes, if the code has given it
   std::int64_t due_on_clock = 0;  // the run sets it: the same by `run_clock`; 0 in the steps of 0.4
 
+  std::int64_t delay = 0;    // that of a send, in milliseconds
+  bool is_detached = false;  // The child is never cancelled.
+
+  // Returns true if its receiver stops when the step is withdrawn.
+  [[nodiscard]] bool is_cancellable() const noexcept {
+    return traits_of(kind).is_cancellable && !is_detached;
+  }
   [[nodiscard]] bool has_deadline() const noexcept { return kind == step_kind::sleep || limit.count() > 0; }
   [[nodiscard]] bool is_function() const noexcept { return function_step != 0; }
   [[nodiscard]] bool has_options() const noexcept {
-    return options != call_options{} || reuse || until != 0 || answers != 0 || undone_at;
+    return options != call_options{} || reuse || until != 0 || answers != 0 || undone_at || delay != 0 ||
+           is_detached;
   }
 };
 

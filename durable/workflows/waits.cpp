@@ -42,7 +42,7 @@ void step_wait::start(execution& run) {
 
 void step_wait::set_outcome(step_outcome how) {
   outcome_ = std::move(how);
-  if (!has_failed() || !has_effect(spec.kind)) return;
+  if (!has_failed() || !has_effect(spec.kind) || spec.is_detached) return;
   failure_ = std::make_shared<unread_failure>(
       oversight{"its code never reads the failure of " + step_in_source(spec, line) +
                 ". Test the result with `if`, or read it with `*` to fail the run"});

@@ -8,6 +8,7 @@
 // Threads     the handler's.
 #pragma once
 
+#include "base/error_info.hpp"
 #include "durable/workflows/local_function.hpp"
 #include "durable/workflows/oversights.hpp"
 #include "durable/workflows/step.hpp"
@@ -25,9 +26,13 @@
 namespace posthorn {
 
 // Fails the run of a workflow, so that its compensations run. `workflow::fail` makes one.
-class workflow_failure : public std::runtime_error {
+class workflow_failure : public std::runtime_error, public carries_reason {
 public:
   using std::runtime_error::runtime_error;
+
+  // These two return the parts of `what()`.
+  [[nodiscard]] std::string reason() const { return read_reason(what()).text; }
+  [[nodiscard]] std::optional<error_info> info() const { return read_reason(what()).info; }
 };
 
 namespace workflows {
@@ -99,7 +104,8 @@ public:
   ~step_wait() override;
 
   // A withdrawn step then gets a new deadline when it is awaited again.
-  void set_limit(std::chrono::milliseconds time) noexcept {
+  void set_limit(std::chrono::milliseconds time) {
+    if (spec.is_detached) throw std::invalid_argument{"give a child its time before you detach it"};
     spec.limit = time;
     spec.until = 0;
     if (has_ended()) due_.reset();

@@ -4,6 +4,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/queues/topology/scheduled_delivery.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
@@ -282,6 +283,7 @@ std::optional<refusal> calling::route_to_actor(const envelope& message) {
   route.replies = {};
   route.figures = session_.snapshot().find_exchange("")->figures;
   route.queues.clear();
+  if (is_scheduled(message.properties())) return route_scheduled(node_, *session_.vhost(), route.queues);
   route.queues.push_back(std::move(found));
   return std::nullopt;
 }

@@ -37,13 +37,11 @@ bool may_send_to_actor(const gateway::client_permissions& may, node_context& nod
 }
 
 void effect_rights::enforce(workers::item& given) const {
-  const workers::fields read{given};
-  const auto no = check_result(read);
-  if (!no) return;
-  const bool is_run = read.has("entries");
-  for (const auto* name : {"effects", "entries", "ended"}) given.head.erase(name);
-  given.head["verdict"] = is_run ? "stopped" : "failed";
-  given.head["reason"] = no->text;
+  auto no = check_result(workers::fields{given});
+  // The actor's leader may be another node.
+  if (!no && !node_.members_support_0_5() && workers::needs_release_0_5(given))
+    no = node_context::needs_upgrade("a delayed message or a detached child");
+  if (no) workers::refuse_result(given, no->text);
 }
 
 effect_rights::answer effect_rights::check_result(const workers::fields& given) const {

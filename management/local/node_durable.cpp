@@ -295,6 +295,11 @@ bool node_durable::supports_keys() const {
   return node != nullptr && supports_orders(*node);
 }
 
+bool node_durable::supports_0_5() const {
+  const node_context* const node = node_;
+  return node != nullptr && node->members_support_0_5();
+}
+
 bool node_durable::supports_controls() const {
   const node_context* const node = node_;
   return node != nullptr && node->members_support_controls();

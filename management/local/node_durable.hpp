@@ -36,6 +36,7 @@ public:
   [[nodiscard]] http::kind_description_ptr describe_kind(std::string_view kind) const override;
   [[nodiscard]] bool supports_keys() const override;
   [[nodiscard]] bool supports_controls() const override;
+  [[nodiscard]] bool supports_0_5() const override;
   [[nodiscard]] std::string wait_reason(std::string_view actor) const override;
   [[nodiscard]] result<void> check_name(std::string_view actor) const override;
   [[nodiscard]] bool knows(std::string_view actor) const override;

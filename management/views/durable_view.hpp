@@ -192,6 +192,8 @@ public:
   [[nodiscard]] virtual bool supports_keys() const = 0;
   // The same for updates, resets and the other controls of workflows.
   [[nodiscard]] virtual bool supports_controls() const = 0;
+  // Returns false while a member of the cluster runs an earlier version.
+  [[nodiscard]] virtual bool supports_0_5() const = 0;
   // Returns why a call of this actor waits, or an empty string if no reason is known. Any thread may call it.
   [[nodiscard]] virtual std::string wait_reason(std::string_view /*actor*/) const { return {}; }
   // Fails with `refused` if no actor can have this name.

@@ -16,7 +16,8 @@ std::optional<error> check_answer(std::string_view from, const result<envelope_p
         "the request to '" + std::string{from} + "' failed: " + std::string{requests::dropped_reason},
         error_detail::dropped};
   if (found == error_reply_type)
-    return refused("the request to '" + std::string{from} + "' failed: " + error_in(**answer));
+    return refused(
+        reason_with_context("the request to '" + std::string{from} + "' failed: ", error_in(**answer)));
   return refused("'" + std::string{from} + "' replied with a message of type '" +
                  readable_type(found.value_or("")) + "', not " + readable_type(type));
 }

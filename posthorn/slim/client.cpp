@@ -1,6 +1,7 @@
 #include "posthorn/slim/client.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/exception_text.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
@@ -24,6 +25,10 @@ result<void> check_client_request(const detail::client_request& asked) {
   if (!is_message && what != client_verb::publish && asked.to.find('/') == std::string_view::npos)
     return refused("the name of a run is KIND/ID");
   if (options.reuse && what != client_verb::start) return refused("the option 'reuse' needs a start");
+  if (const auto delay = options.delay.value(); delay.count() < 0 || delay > requests::delay_max)
+    return refused("the option 'delay' must be from 0 to ten years");
+  if (options.delay.value().count() != 0 && what != client_verb::send && what != client_verb::start)
+    return refused("the option 'delay' applies only to a send or a start");
   if (options.deadline && what != client_verb::call)
     return refused("the option 'deadline' applies only to a call of an actor");
   if (!options.type.empty() && !is_message && what != client_verb::publish && !asked.with)
@@ -41,6 +46,8 @@ std::string client_start_body(const detail::client_request& asked) {
            '}';
   }
   if (asked.options.reuse) out += R"(,"reuse":")" + std::string{to_string(*asked.options.reuse)} + '"';
+  if (const auto delay = asked.options.delay.value().count(); delay != 0)
+    out += R"(,"delay":)" + std::to_string(delay);
   return out + '}';
 }
 
@@ -60,6 +67,7 @@ workers::item client_item_of(detail::client_request& asked) {
                                                    : type;
   if (!options.key.empty()) head["key"] = options.key;
   if (!options.traceparent.empty()) head["traceparent"] = options.traceparent;
+  if (const auto delay = options.delay.value().count(); delay != 0 && !is_start) head["delay"] = delay;
   head["body"] = 0;
   out.bodies.push_back(is_start ? client_start_body(asked) : std::move(*asked.message.json));
   return out;
@@ -123,7 +131,23 @@ void detail::client_request::make(workers::call_link& link, completion done) {
   using enum workers::client_call::repetition;
   if (const auto checked = check_client_request(*this); !checked) return done(checked.error());
   const bool is_keyless = what == verb::publish || what == verb::query || what == verb::join;
-  link.add({.message = client_item_of(*this),
+  auto call = client_item_of(*this);
+  if (!link.hooks.empty()) {
+    hook_info info{.type = hook_type::call,
+                   .actor = std::string{to},
+                   .name = std::string{workers::fields{call}.text("type")},
+                   .traceparent = options.traceparent};
+    try {
+      done = [open = open_hooks{link.hooks, info}, then = done](result<std::string> outcome) mutable {
+        open.end(outcome ? std::string_view{} : outcome.error().text);
+        then(std::move(outcome));
+      };
+    } catch (...) {
+      return done(refused("a hook threw an exception: " + current_exception_text()));
+    }
+    if (!info.traceparent.empty()) call.head["traceparent"] = info.traceparent;
+  }
+  link.add({.message = std::move(call),
             .repeating = is_keyless ? is_harmless : needs_key,
             .within = what == verb::join ? options.within.value_or(time_span::longest) : options.within,
             .deadline = options.deadline,
@@ -163,6 +187,7 @@ result<run_description> run_commands::describe(const client_options& options) co
                       .started_at = time_at("started_at"),
                       .step_count = number_at(run, "step_count"),
                       .json = std::move(*reply)};
+  if (!part(run, "begins_at").is_null()) out.begins_at = time_at("begins_at");
   if (!part(run, "ended_at").is_null()) out.ended_at = time_at("ended_at");
   if (const auto& attributes = part(run, "attributes"); attributes.is_object()) {
     for (const auto& one : attributes.get_object())

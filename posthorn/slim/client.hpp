@@ -42,6 +42,7 @@ struct client_options {
   std::optional<time_span> deadline{};
   std::string type{};  // the name of the handler, signal or update, if it is not exactly that of the struct
   std::string traceparent{};  // the W3C trace context that the turn continues
+  time_span delay{};          // A send arrives, or the code of a started run begins, after this time.
 };
 
 // A reader that owns its bytes. A text, a list or a plain reader that it returns is valid only while it or a copy exists.
@@ -71,6 +72,7 @@ struct run_description {
   std::map<std::string, std::string> attributes{};                  // These are all attributes of the run.
   std::uint64_t step_count = 0;                                     // the number of steps in its history
   std::string json{};  // all fields and the first 100 steps, as in docs/reference/http.md
+  std::optional<std::chrono::system_clock::time_point> begins_at{};  // It is set while a delayed start waits.
 };
 
 namespace detail {

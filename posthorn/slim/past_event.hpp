@@ -3,7 +3,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "durable/state/history.hpp"
+#include "durable/state/history_event.hpp"
 #include "posthorn/slim/answer.hpp"
 
 #include <memory>

@@ -79,6 +79,7 @@ result<envelope_ptr> ask_to_start(const run_caller& from, const typed_message& i
     return refused("cannot send the start of " + in_quotes(from.run) + " as JSON: " + why.what());
   }
   if (from.options.reuse) body += R"(,"reuse":")" + std::string{to_string(*from.options.reuse)} + '"';
+  if (from.options.delay.count() != 0) body += R"(,"delay":)" + std::to_string(from.options.delay.count());
   return ask_run(from, requests::start_type, body + '}');
 }
 
@@ -123,6 +124,7 @@ result<std::vector<std::byte>> run_caller::update(const typed_message* input, co
                                                   capnp::StructSchema reply) const {
   if (input == nullptr && options.reuse)
     return refused("the option 'reuse' needs a start: use update_with_start");
+  if (options.delay.count() != 0) return refused("an update cannot have the option 'delay'");
   const auto answer = input != nullptr ? ask_to_start(*this, *input, &request) : ask_run(*this, request);
   if (!answer) return answer.error();
   const auto format = body_format_of(**answer);

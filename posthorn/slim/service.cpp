@@ -1,5 +1,9 @@
 #include "posthorn/slim/service.hpp"
 
+#include "durable/kinds/kind_hooks.hpp"
+
+#include <algorithm>
+
 namespace posthorn {
 
 result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
@@ -7,6 +11,9 @@ result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
   if (!parts_.routers.empty()) return refused("a router cannot be part of a service: add it to the node");
   if (parts_.kinds.empty())
     return refused("the service '" + rule_.service + "' has no kinds: add them with with(…)");
+  if (!std::ranges::all_of(hooks_, &posthorn::hook::operator bool))
+    return refused("a hook of the service '" + rule_.service + "' is null");
+  const auto hooks = std::make_shared<const std::vector<posthorn::hook>>(hooks_);
   std::vector<std::shared_ptr<const actor_kind>> out;
   for (const auto& given : parts_.kinds) {
     if (auto checked = given->check_handle(); !checked) return checked.error();
@@ -15,6 +22,7 @@ result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
     kind->shards.key = given->shards.key;
     kind->release = release_;
     kind->is_strict = is_strict_.value_or(given->is_strict);
+    if (!hooks->empty()) add_hooks(*kind, hooks);
     if (auto checked = check_shard_rule(kind->name, kind->shards); !checked) return checked.error();
     out.push_back(std::move(kind));
   }

@@ -56,6 +56,11 @@ public:
     is_strict_ = is_strict;
     return std::move(*this);
   }
+  // Adds a hook around each turn, query, step and activity, and around the code of workflows. The first is the outermost.
+  service&& hook(posthorn::hook around) {
+    hooks_.push_back(std::move(around));
+    return std::move(*this);
+  }
   // Adds kinds, activities and workflows.
   template <class... Parts>
   service&& with(const Parts&... parts) {
@@ -70,6 +75,7 @@ private:
   shard_rule rule_{.count = 12};
   std::uint32_t release_ = 0;
   std::optional<bool> is_strict_;
+  std::vector<posthorn::hook> hooks_;
   detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};
 };
 

@@ -42,6 +42,7 @@ public:
   // Called by the steps.
   explicit step_result(workflows::step_outcome how, std::shared_ptr<workflows::unread_failure> failure = {})
       : how_{std::move(how)}, failure_{std::move(failure)} {
+    if (size_of_error_info(how_.reason) != 0) parts_ = read_reason(how_.reason);
     if (how_.end != workflows::step_end::done) return;
     message_ = std::make_shared<detail::parsed_value>(how_.result);
     reader_ = message_->reader.getRoot<Message>();
@@ -58,7 +59,15 @@ public:
     return &reader_;
   }
   // Says why there is no result.
-  [[nodiscard]] const std::string& reason() const noexcept { return raw().reason; }
+  [[nodiscard]] const std::string& reason() const noexcept {
+    const auto& whole = raw().reason;
+    return parts_.info ? parts_.text : whole;
+  }
+  // Returns the code and data of the failure, or nullopt if it has none.
+  [[nodiscard]] const std::optional<error_info>& info() const noexcept {
+    (void)raw();
+    return parts_.info;
+  }
   // Returns true if the time was up. The receiver may still have handled the request.
   [[nodiscard]] bool timed_out() const noexcept { return raw().end == workflows::step_end::timed_out; }
   // The untyped outcome.
@@ -69,6 +78,7 @@ public:
 
 private:
   workflows::step_outcome how_;
+  reason_parts parts_;
   std::shared_ptr<workflows::unread_failure> failure_;
   std::shared_ptr<detail::parsed_value> message_;
   typename Message::Reader reader_{};

@@ -245,6 +245,17 @@ public:
   void send(const actor_address<Handle>& to, Fill&& fill = {}, std::string_view correlation = {}) {
     send<Message>(to.template name_for<Message>(), fill, correlation);
   }
+  // Sends a message that arrives after a delay of up to ten years. It is durable with the turn, and has no reply address.
+  template <class Message, class Fill = detail::no_fields>
+  void send_after(std::string_view to, time_span delay, Fill&& fill = {}) {
+    detail::with_message<Message>(
+        fill, [&](const typed_message& m) { raw_.post_raw(to, m, {.delay = delay.value()}); });
+  }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  void send_after(const actor_address<Handle>& to, time_span delay, Fill&& fill = {}) {
+    send_after<Message>(to.template name_for<Message>(), delay, fill);
+  }
   // The address of the actor or client that waits for a reply; `correlation` returns the id of its request.
   // Both are empty if no reply is expected. A later turn can pass them to `send`, but `defer` is simpler.
   [[nodiscard]] std::string_view reply_to() const { return raw_.defer(/*is_by_send=*/true).to; }
@@ -308,9 +319,11 @@ public:
     reply<Message>(std::string_view{handle.cStr()}, std::forward<Fill>(fill));
   }
   // Answers such a request with an error.
-  void reply_error(std::string_view handle, std::string_view why) {
+  void reply_error(std::string_view handle, std::string_view why,
+                   const std::optional<error_info>& info = {}) {
     if (!handle.empty())
-      raw_.reply_error(detail::deferred_caller(handle), why, raw_turn::reply_way::deferred);
+      raw_.reply_error(detail::deferred_caller(handle), write_reason(why, info),
+                       raw_turn::reply_way::deferred);
   }
   // Replies with an existing struct, for example `turn.reply(turn.state())`.
   template <class Struct, class Message = typename detail::schema_of<Struct>::type>
@@ -402,7 +415,9 @@ public:
   void forget() { raw_.forget(); }
 
   // Dead-letters the message, and discards all other effects of this turn.
-  void reject(std::string why = "the actor rejected it") { raw_.reject(std::move(why)); }
+  void reject(const std::string& why = "the actor rejected it", const std::optional<error_info>& info = {}) {
+    raw_.reject(write_reason(why, info));
+  }
 
   // The actor's name, "kind/id".
   [[nodiscard]] const std::string& self() const noexcept { return raw_.self(); }

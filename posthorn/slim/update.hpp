@@ -32,7 +32,12 @@ public:
   }
   // The caller gets the reason as an error. The run goes on.
   void refuse(const std::string& why, workflows::source_line line = workflows::source_line::here()) const {
-    answer(nullptr, why.empty() ? "the update was refused" : why, line);
+    refuse(why, std::nullopt, line);
+  }
+  // The same with a code and data.
+  void refuse(const std::string& why, const std::optional<error_info>& info,
+              workflows::source_line line = workflows::source_line::here()) const {
+    answer(nullptr, write_reason(why.empty() ? "the update was refused" : why, info), line);
   }
 
 private:

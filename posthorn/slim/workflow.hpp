@@ -18,6 +18,7 @@
 #include "posthorn/standard.hpp"
 
 #include "durable/workflows/execution.hpp"
+#include "posthorn/slim/condition.hpp"
 #include "posthorn/slim/flow.hpp"
 #include "posthorn/slim/update.hpp"
 
@@ -88,6 +89,17 @@ private:
   std::shared_ptr<const workflows::cleanup_code> code_;
 };
 
+// A child that may outlive its parent. Unlike a `step`, it may be discarded.
+template <class Result>
+struct detached_step {
+  // Returns what `co_await` gives. The child must have ended.
+  auto result() const { return child.result(); }
+  // The untyped step.
+  [[nodiscard]] const std::shared_ptr<workflows::step_wait>& raw() const noexcept { return child.raw(); }
+
+  step<Result> child;  // It has started.
+};
+
 // Gives a run its steps. Those that return a `step` have to be awaited.
 // The last parameter of some functions is the line of their call, for error messages. Leave it at its default.
 class workflow {
@@ -145,6 +157,13 @@ public:
                                source_line line = source_line::here()) {
     return request<Input, Result>(kind::child, of.name(), fill, line);
   }
+  // Starts a child at once, and lets it outlive this run: `w.detach(w.child(invoice["7"], fill))`. It is never cancelled.
+  // The code may await the returned step, and need not.
+  template <class Result>
+  posthorn::detached_step<Result> detach(const posthorn::step<Result>& child) {
+    run_.detach(*child.raw());
+    return {child};
+  }
   // Runs a local step: `function(arguments...)` on another thread, where it may block and do I/O. It is retried if it throws,
   // except for `permanent_failure`. It must not capture anything, and gets copies of the arguments. It may take an
   // `activity_call&` first.
@@ -189,6 +208,19 @@ public:
     return posthorn::step<Message>{
         {kind::signal, detail::name_of<Message>(), nullptr, capnp::typeId<Message>()}};
   }
+
+  // Calls `handle(Message::Reader)` for each such signal while the guard lives, also for those that came earlier. The
+  // handler cannot wait. Its exceptions count as those of the workflow.
+  template <class Message, class Handle>
+  signal_guard on_signal(Handle handle, source_line line = source_line::here()) {
+    static_assert(!detail::workflow_awaitable<std::invoke_result_t<Handle&, typename Message::Reader>>,
+                  "a signal handler cannot wait: store the signal in a variable, and use w.condition");
+    const auto take = [handle = std::make_shared<Handle>(std::move(handle))](
+                          const workflows::step_outcome& how) { (*handle)(*step_result<Message>{how}); };
+    return {run_, std::make_shared<workflows::signal_loop>(signal<Message>().raw()->spec, take, line)};
+  }
+  // Waits until the predicate holds, and gives true. It is evaluated whenever the code waits, and must not use steps.
+  condition_step condition(std::function<bool()> predicate) { return condition_step{std::move(predicate)}; }
 
   // Waits for the first of these steps or flows, and gives its index. The others are withdrawn: their timers end, their
   // calls and children are cancelled, and their signals stay for later. The first one's `result()` is its outcome.
@@ -241,6 +273,23 @@ public:
   template <class Message, class Handle, class Fill = detail::no_fields>
   void send(const actor_address<Handle>& to, Fill&& fill = {}, source_line line = source_line::here()) {
     send<Message>(to.template name_for<Message>(), fill, line);
+  }
+  // Like `send`, but the message arrives after a delay of up to ten years, even if this run has ended by then.
+  template <class Message, class Fill = detail::no_fields>
+  void send_after(std::string_view to, time_span delay, Fill&& fill = {},
+                  source_line line = source_line::here()) {
+    check_send_delay(delay.value());
+    run_.record({.kind = kind::send,
+                 .name = std::string{to},
+                 .input = detail::value_of<Message>(fill),
+                 .delay = delay.value().count()},
+                line);
+  }
+  // The same with an address.
+  template <class Message, class Handle, class Fill = detail::no_fields>
+  void send_after(const actor_address<Handle>& to, time_span delay, Fill&& fill = {},
+                  source_line line = source_line::here()) {
+    send_after<Message>(to.template name_for<Message>(), delay, fill, line);
   }
   // Publishes to an exchange, once.
   template <class Message, class Fill = detail::no_fields>
@@ -315,7 +364,10 @@ public:
   }
 
   // `co_return` or `throw` this to fail the run. Its callers get the reason as an error.
-  [[nodiscard]] workflow_failure fail(const std::string& why) const { return workflow_failure{why}; }
+  [[nodiscard]] workflow_failure fail(const std::string& why,
+                                      const std::optional<error_info>& info = {}) const {
+    return workflow_failure{write_reason(why, info)};
+  }
   // Starts the run again with a new input and an empty history, as soon as the coroutine returns or waits. Callers and
   // signals stay, and compensations are dropped. The destructors of all its coroutines run first, and may send.
   template <class Input, class Fill = detail::no_fields>
@@ -324,6 +376,8 @@ public:
     return {};
   }
 
+  // Returns true while the code repeats what it has done before. Use it only to skip logs and metrics.
+  [[nodiscard]] bool is_replaying() const noexcept { return run_.is_replaying(); }
   // The run's name, "kind/id".
   [[nodiscard]] const std::string& self() const noexcept { return run_.name(); }
   // The part of the name after the '/'.

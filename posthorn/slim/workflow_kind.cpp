@@ -85,6 +85,7 @@ std::string checked_step_name(std::string_view name) {
 void set_reuse(workflows::step_spec& spec, id_reuse policy) {
   if (spec.kind != workflows::step_kind::child)
     throw std::invalid_argument{"only a child has a policy for a reused id"};
+  if (spec.is_detached) throw std::invalid_argument{"give a child its policy before you detach it"};
   spec.reuse = policy;
 }
 

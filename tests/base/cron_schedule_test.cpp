@@ -44,6 +44,22 @@ TEST_CASE("when both days are given, either counts, as in cron", "[cron]") {
   CHECK(first_behind("0 0 3 * 5", new_year + day) == 2 * day);
 }
 
+TEST_CASE("a range of weekdays may end with Sunday", "[cron]") {
+  CHECK(first_behind("0 0 * * sat-sun", new_year) == 2 * day);
+  CHECK(first_behind("0 0 * * sat-sun", new_year + 2 * day) == 3 * day);
+  CHECK(first_behind("0 0 * * 6-0", new_year + 3 * day) == 9 * day);
+  CHECK(first_behind("0 0 * * sun-sun", new_year) == 3 * day);
+  CHECK_FALSE(cron_schedule::parse("0 0 * * sat-mon"));
+  CHECK_FALSE(cron_schedule::parse("0 5-0 * * *"));
+}
+
+TEST_CASE("a question mark leaves a day field open, and a step needs both days", "[cron]") {
+  CHECK(first_behind("0 0 ? * mon", new_year) == 4 * day);
+  CHECK(first_behind("0 0 10 * ?", new_year) == 9 * day);
+  CHECK(first_behind("0 0 */2 * fri", new_year) == 8 * day);
+  CHECK_FALSE(cron_schedule::parse("? * * * *"));
+}
+
 TEST_CASE("a day that is in no calendar never comes", "[cron]") {
   const auto never = cron_schedule::parse("0 0 30 2 *");
   REQUIRE(never.has_value());

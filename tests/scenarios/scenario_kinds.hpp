@@ -21,6 +21,7 @@ struct deployment {
   int count = 0;
   std::string outside;
   std::set<std::string> keys;
+  boost::json::array hooks;
 };
 
 inline std::string text_at(const json& list, std::size_t index) {
@@ -46,6 +47,17 @@ inline auto line_of(const std::string& text) {
   return [text](Line::Builder out) { out.setText(text); };
 }
 
+// The code is at this index, and the data after it.
+inline std::optional<posthorn::error_info> info_at(const json& list, std::size_t index) {
+  if (list.as_array().size() <= index) return std::nullopt;
+  return posthorn::error_info{text_at(list, index), posthorn::json_text(list.at(index + 1))};
+}
+inline std::string shown_error(std::string_view reason) {
+  const auto [text, info] = posthorn::read_reason(reason);
+  if (!info) return text;
+  return info->code + ' ' + posthorn::json_text(posthorn::json_value(info->data).value()) + ": " + text;
+}
+
 inline void add_note(posthorn::turn<Notes>& turn, const std::string& text) {
   turn.state().setText(joined(turn.state().getText().cStr(), text));
 }
@@ -68,6 +80,8 @@ inline void apply_effect(posthorn::turn<Notes>& turn, const std::string& verb, c
   const std::string caller = turn.state().getCaller().cStr();
   if (verb == "note") return add_note(turn, text_at(op, 1));
   if (verb == "reply") return turn.reply<Line>(line_of(turn.state().getText().cStr()));
+  if (verb == "send" && op.as_array().size() > 3)
+    return turn.send_after<Script>(text_at(op, 1), time_at(op, 3), script_of(op.at(2)));
   if (verb == "send") return turn.send<Script>(text_at(op, 1), script_of(op.at(2)));
   if (verb == "ask")
     return (void)turn.ask<Script, Line>(text_at(op, 1), time_at(op, 3), script_of(op.at(2)), line_of("late"));
@@ -89,13 +103,15 @@ inline void apply_effect(posthorn::turn<Notes>& turn, const std::string& verb, c
 inline void run_script(posthorn::turn<Notes>& turn, const json& script, const deployment& code) {
   for (const auto& op : script.as_array()) {
     const auto verb = text_at(op, 0);
-    if (verb == "reject") return turn.reject(text_at(op, 1));
+    if (verb == "reject") return turn.reject(text_at(op, 1), info_at(op, 2));
     if (verb == "stashIfEmpty") {
       if (turn.state().getText().size() == 0) return turn.stash();
     } else if (verb == "bug") {
       if (!code.is_fixed) throw std::runtime_error{"a bug"};
     } else if (verb == "failTimes") {
-      if (turn.attempts() < op.at(1).as_int64()) throw std::runtime_error{"not yet"};
+      if (turn.attempts() >= op.at(1).as_int64()) continue;
+      if (op.as_array().size() > 2) throw posthorn::retryable_failure{"not yet"}.after(time_at(op, 2));
+      throw std::runtime_error{"not yet"};
     } else {
       apply_effect(turn, verb, op);
     }
@@ -131,8 +147,15 @@ inline void attempt_step(posthorn::activity_call& call, const deployment_ptr& co
   const auto& plan = op.at(2);
   note_outside(code, name);
   code->keys.insert(call.idempotency_key());
-  if (call.attempts() < option_of(plan, "failTimes")) throw std::runtime_error{"not yet"};
-  if (has_flag(plan, "rejects")) throw posthorn::permanent_failure{"refused"};
+  const auto info =
+      has_flag(plan, "code") ? info_at(json{plan.at("code"), plan.at("data")}, 0) : std::nullopt;
+  if (call.attempts() < option_of(plan, "failTimes")) {
+    if (const std::chrono::milliseconds delay{option_of(plan, "retryAfter")}; delay.count() != 0)
+      throw posthorn::retryable_failure{"not yet", info}.after(delay);
+    if (info) throw posthorn::retryable_failure{"not yet", info};
+    throw std::runtime_error{"not yet"};
+  }
+  if (has_flag(plan, "rejects")) throw posthorn::permanent_failure{"refused", info};
   if (const std::chrono::milliseconds time{option_of(plan, "takes")}; time.count() != 0) {
     const bool aborts = has_flag(plan, "aborts");
     const bool has_ended = aborts ? simulated_worker::sleep(time) : simulated_worker::sleep_through(time);
@@ -147,14 +170,34 @@ inline void undo_step(const deployment_ptr& code, const std::string& name,
   note_outside(code, '-' + (result ? std::string{result->getText()} : name + '?'));
 }
 
+inline posthorn::hook recording_hook(const deployment_ptr& code) {
+  return [code](posthorn::hook_info& info) -> posthorn::hook_end {
+    const bool is_step = info.type == posthorn::hook_type::step;
+    if (!is_step && info.type != posthorn::hook_type::turn) return nullptr;
+    const auto seen = (is_step ? "step " + info.actor + ' ' + info.name : "turn " + info.actor) + ' ' +
+                      std::to_string(info.attempts);
+    return [code, seen](std::string_view failure) {
+      code->hooks.emplace_back(seen + (failure.empty() ? "" : " !"));
+    };
+  };
+}
+
+struct collected_signals {
+  std::string texts;
+  std::int64_t count = 0;
+  posthorn::signal_guard guard;
+};
+
 // Each step is made in a statement of its own: docs/services/cpp-api.md, "Compilers".
 struct flow_code {
   deployment_ptr code;
   std::chrono::system_clock::time_point begun_at{};
+  collected_signals* heard = nullptr;
 
   posthorn::flow<Line> operator()(posthorn::workflow& w, Script::Reader input) const {
     const auto script = operations_of(input);
-    const flow_code own{code, w.time()};
+    collected_signals signals;
+    const flow_code own{code, w.time(), &signals};
     std::string result;
     for (const auto& op : script.as_array()) {
       if (op.at(0) == "continue") co_return w.continue_as_new<Script>(script_of(op.at(1)));
@@ -177,6 +220,11 @@ struct flow_code {
     if (verb == "guard") return run(w, op.at(w.version("change", 1) >= 1 ? 1 : 2));
     if (verb == "update" || verb == "ignoreUpdate") return serve_update(w, op);
     if (verb == "onCancel") return run_with_cleanup(w, op);
+    if (verb == "detail") return catch_detail(w, op.at(1));
+    if (verb == "condition") return wait_for_signals(w, op);
+    if (verb == "awaitDetached")
+      return wait_for_line(
+          w.detach(w.child<Script, Line>(text_at(op, 1), script_of(op.at(2))).within(time_at(op, 3))).child);
     return run_plain(w, op);
   }
 
@@ -230,6 +278,21 @@ struct flow_code {
     }
   }
 
+  posthorn::flow<std::string> catch_detail(posthorn::workflow& w, const json& op) const {
+    try {
+      co_return co_await run(w, op);
+    } catch (const posthorn::workflow_failure& failure) {
+      co_return shown_error(failure.what());
+    }
+  }
+
+  posthorn::flow<std::string> wait_for_signals(posthorn::workflow& w, const json& op) const {
+    auto enough = w.condition([this, count = op.at(1).as_int64()] { return heard->count >= count; });
+    if (op.as_array().size() > 2) enough = enough.within(time_at(op, 2));
+    const bool holds = co_await enough;
+    co_return std::string{holds ? "true" : "false"};
+  }
+
   posthorn::flow<std::string> catch_all(posthorn::workflow& w, const json& op) const {
     try {
       co_return co_await run(w, op);
@@ -271,14 +334,28 @@ struct flow_code {
     if (verb == "count") co_return std::to_string(w.run("count", [this] { return ++code->count; }));
     if (verb == "version") co_return std::to_string(w.version("change", 1));
     if (verb == "text") co_return text_at(op, 1);
-    if (verb == "fail") throw w.fail(text_at(op, 1));
+    if (verb == "fail") throw w.fail(text_at(op, 1), info_at(op, 2));
+    if (verb == "heard") co_return heard->texts;
     if (verb == "hours") co_return std::to_string((w.time() - begun_at) / std::chrono::hours{1});
     if (verb == "sleep" || verb == "sleepUntil") {
       const auto step = verb == "sleep" ? w.sleep(time_at(op, 1)) : w.sleep_until(begun_at + time_at(op, 1));
       co_await step;
       co_return std::string{"slept"};
     }
-    if (verb == "send") {
+    if (verb == "onSignal") {
+      heard->guard = w.on_signal<Line>([&all = *heard](Line::Reader line) {
+        all.texts = joined(all.texts, line.getText());
+        ++all.count;
+      });
+    } else if (verb == "offSignal") {
+      heard->guard.dismiss();
+    } else if (verb == "log") {
+      if (!w.is_replaying()) note_outside(code, text_at(op, 1));
+    } else if (verb == "detached") {
+      w.detach(w.child<Script, Line>(text_at(op, 1), script_of(op.at(2))));
+    } else if (verb == "send" && op.as_array().size() > 3) {
+      w.send_after<Script>(text_at(op, 1), time_at(op, 3), script_of(op.at(2)));
+    } else if (verb == "send") {
       w.send<Script>(text_at(op, 1), script_of(op.at(2)));
     } else if (verb == "publish") {
       w.publish<Line>("amq.topic", text_at(op, 1));

@@ -1,6 +1,7 @@
 // Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
 #include "broker/broker.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
+#include "posthorn/slim/service.hpp"
 #include "posthorn/slim/testing.hpp"
 #include "tests/scenarios/scenario_kinds.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
@@ -8,6 +9,7 @@
 #include <boost/json/serialize.hpp>
 #include <catch2/catch_test_macros.hpp>
 
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -19,11 +21,15 @@ class player : posthorn::test_node {
 public:
   // `workers` is null in process.
   player(const deployment_ptr& code, simulated_worker::mode* workers) : code_{code}, workers_{workers} {
-    add(box_kind(*code),
-        posthorn::workflow_kind<Script, Line>("flow", flow_code{code}).signals<Line>().update<Notes, Line>(),
-        posthorn::workflow_kind<Script, Line>("strict", flow_code{code})
-            .signals<Line>()
-            .reuse(posthorn::id_reuse::refuse));
+    add(posthorn::service("scenarios")
+            .hook(recording_hook(code))
+            .with(box_kind(*code),
+                  posthorn::workflow_kind<Script, Line>("flow", flow_code{code})
+                      .signals<Line>()
+                      .update<Notes, Line>(),
+                  posthorn::workflow_kind<Script, Line>("strict", flow_code{code})
+                      .signals<Line>()
+                      .reuse(posthorn::id_reuse::refuse)));
     declare_queue("published");
     bind("published", "amq.topic", "#");
   }
@@ -31,7 +37,9 @@ public:
   json play(const json& action) {
     const auto verb = text_at(action, 0);
     json seen;
-    if (verb == "send") {
+    if (verb == "send" && action.as_array().size() > 3) {
+      send_delayed(action);
+    } else if (verb == "send") {
       send<Script>(text_at(action, 1), script_of(action.at(2)));
     } else if (verb == "signal") {
       send<Line>(text_at(action, 1), line_of(text_at(action, 2)));
@@ -71,6 +79,7 @@ private:
     if (verb == "dead") return has_queue("box.dead") ? routing_keys_in("box.dead").size() : 0;
     if (verb == "crashes") return crashes_;
     if (verb == "outside") return code_->outside.c_str();
+    if (verb == "hooks") return code_->hooks;
     if (verb == "keys") return code_->keys.size();
     if (verb == "problems") return problem_kinds();
     const auto name = text_at(action, 1);
@@ -87,6 +96,15 @@ private:
     REQUIRE(verb == "find");
     const auto names = find("box").where("text", name).page(100).value();
     return boost::json::array(names.begin(), names.end());
+  }
+
+  void send_delayed(const json& action) {
+    const posthorn::workers::item call{
+        {{"do", "send"}, {"to", action.at(1)}, {"type", "Script"}, {"body", 0}, {"delay", action.at(3)}},
+        {posthorn::json_text(boost::json::object{{"json", posthorn::json_text(action.at(2))}})}};
+    auto sent = client().publish_envelope(posthorn::workers::envelope_of_call(call, {"test"}));
+    run();
+    REQUIRE(sent.get().has_value());
   }
 
   bool has_queue(std::string_view name) {
@@ -118,6 +136,7 @@ private:
   static boost::json::object start_of(const boost::json::object& input, const boost::json::object& options) {
     boost::json::object body{{"input", input}};
     if (options.contains("reuse")) body["reuse"] = options.at("reuse");
+    if (options.contains("delay")) body["delay"] = options.at("delay");
     for (const auto& [option, type] : {std::pair{"signal", "Line"}, {"update", "Notes"}}) {
       if (options.contains(option))
         body["signal"] = {{"type", type}, {"body", boost::json::object{{"text", options.at(option)}}}};
@@ -166,7 +185,8 @@ private:
     const auto body =
         posthorn::json_value({reinterpret_cast<const char*>(reply->body().data()), reply->body().size()})
             .value();
-    if (type == posthorn::error_reply_type) return boost::json::object{{"error", body}};
+    if (type == posthorn::error_reply_type)
+      return boost::json::object{{"error", shown_error(body.as_string())}};
     return body.at(body.as_object().contains("started") ? "started" : "text");
   }
 
@@ -221,6 +241,31 @@ TEST_CASE("a scenario with a wrong expectation fails", "[scenarios]") {
   for (const auto* steps : {R"([{"do": ["state", "box/a"], "is": "x"}])",
                             R"([{"do": ["ask", "box/a", [["reject", "no"]]], "is": {"error": "yes"}}])"})
     CHECK(play_scenario(posthorn::json_value(steps).value()) != "");
+}
+
+TEST_CASE("the codes and data of errors are read and written as in the SDKs", "[scenarios]") {
+  std::ostringstream text;
+  text << std::ifstream{std::filesystem::path{POSTHORN_SCENARIOS}.replace_filename("error-details.json")}
+              .rdbuf();
+  const auto table = posthorn::json_value(text.str()).value();
+  REQUIRE(!table.as_array().empty());
+  for (const auto& one : table.as_array()) {
+    const auto& given = one.as_object();
+    const std::string reason{given.at("reason").as_string()};
+    INFO(reason);
+    auto [read, info] = posthorn::read_reason(reason);
+    CHECK(read == given.at("text").as_string());
+    CHECK(!posthorn::read_reason(posthorn::write_reason(reason)).info);
+    REQUIRE(info.has_value() == given.contains("code"));
+    if (!info) continue;
+    CHECK(info->code == given.at("code").as_string());
+    REQUIRE(info->data.empty() != given.contains("data"));
+    if (given.contains("data")) {
+      CHECK(posthorn::json_value(info->data).value() == given.at("data"));
+      info->data = boost::json::serialize(given.at("data"));
+    }
+    if (given.contains("encoded")) CHECK(posthorn::write_reason(read, info) == reason);
+  }
 }
 
 }  // namespace scenarios

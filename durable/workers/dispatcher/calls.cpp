@@ -6,12 +6,14 @@
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/controls/core/stored_numbers.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/routing/delayed.hpp"
 
 namespace posthorn::workers {
 
@@ -94,6 +96,13 @@ field_table headers_of_call(const fields& call, call_verb verb, std::string_view
     if (verb != call_verb::send) throw invalid_item{"only a send can have a 'sender' and a 'number'"};
     add_sender_of_call(call, account, headers);
   }
+  if (const auto delay = call.number_or("delay"); delay != 0) {
+    if (verb != call_verb::send || is_name_of_router(call.text_or("to")) ||
+        call.text_or("type").starts_with("posthorn."))
+      throw invalid_item{"only a send to an actor or a queue can have a 'delay'"};
+    if (delay > requests::delay_max.count()) throw invalid_item{"a 'delay' must not exceed ten years"};
+    headers.add(std::string{scheduled_delay_header}, field_value::of_long(delay));
+  }
   if (const auto trace = short_field(call, "traceparent", 0); !trace.empty())
     headers.add("traceparent", field_value::of_string(trace));
   return headers;
@@ -128,7 +137,8 @@ item welcome_item(std::string_view node, worker_id worker, std::chrono::millisec
   item out;
   out.head = {{"t", "welcome"},
               {"node", json_of_text(node)},
-              {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds", "warnings"}},
+              {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds", "warnings",
+                                              release_0_5_feature}},
               {"frameMax", frame_size_max},
               {"bodyMax", body_size_max},
               {"silenceMax", silence_max.count()}};

@@ -82,6 +82,11 @@ void add_options(const fields& entry, workflows::step_spec& to) {
   }
   if (to.kind == step_kind::sleep && entry.has("until"))
     to.until = std::clamp<std::int64_t>(entry.number("until"), 1, workflows::until_max);
+  to.delay = entry.number_or("delay");
+  if (to.delay != 0 && (to.kind != step_kind::send || to.delay > requests::delay_max.count()))
+    throw invalid_item{"only a send has the field 'delay', which must not exceed ten years"};
+  to.is_detached = entry.flag("detached");
+  if (to.is_detached && to.kind != step_kind::child) throw invalid_item{"only a child can be detached"};
   if (!entry.has("reuse")) return;
   to.reuse = parse_id_reuse(entry.text("reuse"));
   if (!to.reuse || to.kind != step_kind::child)
@@ -187,7 +192,7 @@ void add_entry(const fields& from, bool is_capnp, std::vector<history_entry>& to
   auto spec = spec_in(from, step, is_capnp);
   if (spec.undoes != 0) {
     if (to.empty() || to.back().what != history_entry::event::started || to.back().step != spec.undoes ||
-        (to.back().spec.kind != step_kind::ask && !traits_of(to.back().spec.kind).is_cancellable))
+        (to.back().spec.kind != step_kind::ask && !to.back().spec.is_cancellable()))
       throw invalid_item{"an undo must follow the start of its call, child or function"};
     to.back().spec.has_undo = true;
   }

@@ -55,6 +55,7 @@ void run_questions::submit(const run_question& question, const workflows::run_hi
     task.head["previous"] = grant_text(question.previous.grant);
   }
   if (question.event != nullptr) task.head["event"] = entry_fields(*question.event, task, pages_.is_capnp);
+  if (!history.record.traceparent.empty()) task.head["traceparent"] = history.record.traceparent;
   if (question.is_probe) task.head["probe"] = true;
   auto spec = channel_.new_spec(lane::turns);
   spec.release = question.event != nullptr ? question.previous.release : release;

@@ -304,7 +304,7 @@ private:
       if (static_cast<std::size_t>(result.number("at")) != task_.next)
         throw invalid_item{"the results are out of order"};
       const auto verdict = result.text("verdict");
-      if (verdict == "failed") return readiness{state::failed, reason_in(result)};
+      if (verdict == "failed") return readiness{state::failed, reason_in(result), retry_delay_in(result)};
       if (verdict == "rejected") return readiness{taken_as_.emplace(state::rejected), reason_in(result)};
       if (verdict != "done") throw invalid_item{"its verdict is unknown"};
       if (const auto version = new_schema_version();

@@ -77,6 +77,7 @@ void task_attempts::on_result(calls::attempt& which, const fields& result,
       how = {end_type::rejected, reason_in(result)};
     } else if (verdict == "failed") {
       how = {result.flag("final") ? end_type::unstorable : end_type::failed, reason_in(result)};
+      how.retry_after = retry_delay_in(result);
     } else {
       throw invalid_item{"its verdict is unknown"};
     }

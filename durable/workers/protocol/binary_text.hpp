@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/readable_text.hpp"
+#include "durable/turns/failures.hpp"
 #include "durable/workers/protocol/item.hpp"
 
 namespace posthorn::workers {
@@ -24,6 +25,11 @@ namespace posthorn::workers {
   out.head["verdict"] = verdict;
   out.head["reason"] = utf8_text(cut_between_characters(why, size_max));
   return out;
+}
+
+[[nodiscard]] inline item with_retry_delay(item result, const retryable_failure& thrown) {
+  if (const auto delay = retryable_failure::delay_of(thrown); delay != 0) result.head["retryAfter"] = delay;
+  return result;
 }
 
 }  // namespace posthorn::workers

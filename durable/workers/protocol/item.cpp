@@ -7,6 +7,7 @@
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/turns/failures.hpp"
 
 namespace posthorn::workers {
 
@@ -132,10 +133,12 @@ void defuse_false_frames(std::string& text) {
 
 std::string reason_in(const fields& result) {
   constexpr std::size_t reason_size_max = 2000, read_size_max = 8 * reason_size_max;
-  const auto given = result.text_or("reason");
-  if (given.empty()) return "the worker gave no reason";
+  const auto whole = result.text_or("reason");
+  if (whole.empty()) return "the worker gave no reason";
+  const std::string info{whole.substr(0, size_of_error_info(whole))};
+  const auto given = whole.substr(info.size());
   if (result.text_or("verdict") == "rejected")
-    return std::string{cut_between_characters(given, reason_size_max)};
+    return info + std::string{cut_between_characters(given, reason_size_max)};
   constexpr std::string_view frame_line = "\n    at ";
   std::string out{cut_between_characters(given, read_size_max)};
   defuse_false_frames(out);
@@ -148,7 +151,29 @@ std::string reason_in(const fields& result) {
       out.replace(at, next - at, " ");
     }
   }
-  return cut_reason(out, reason_size_max);
+  return cut_reason(info + out, reason_size_max);
+}
+
+bool needs_release_0_5(const item& result) noexcept {
+  const auto is_new = [](const boost::json::value& part) {
+    return part.is_object() &&
+           (part.get_object().contains("delay") || part.get_object().contains("detached"));
+  };
+  return std::ranges::any_of(std::array{"effects", "entries"}, [&](const char* name) {
+    const auto* const parts = result.head.if_contains(name);
+    return parts != nullptr && parts->is_array() && std::ranges::any_of(parts->get_array(), is_new);
+  });
+}
+
+void refuse_result(item& result, std::string_view reason) {
+  const bool is_run = fields{result}.has("entries");
+  for (const auto* name : {"effects", "entries", "ended"}) result.head.erase(name);
+  result.head["verdict"] = is_run ? "stopped" : "failed";
+  result.head["reason"] = reason;
+}
+
+std::int64_t retry_delay_in(const fields& result) {
+  return result.has("retryAfter") ? retryable_failure::limited(result.number("retryAfter")) : 0;
 }
 
 std::string grant_text(grant_id grant) {

@@ -84,10 +84,11 @@ private:
   }
 
   void send(const fields& effect) {
-    turn_.post_raw(
-        effect.text("to"), message_of(effect),
-        {.correlation = is_cpp_ ? correlation_in(effect) : "", .with_reply_to = cpp_flag(effect, "replyTo")},
-        !cpp_flag(effect, "optional"));
+    turn_.post_raw(effect.text("to"), message_of(effect),
+                   {.correlation = is_cpp_ ? correlation_in(effect) : "",
+                    .with_reply_to = cpp_flag(effect, "replyTo"),
+                    .delay = milliseconds{effect.number_or("delay")}},
+                   !cpp_flag(effect, "optional"));
   }
 
   void send_or_reply(const fields& effect) {

@@ -64,12 +64,15 @@ void turn_recorder::post_raw(std::string_view to, const typed_message& m, const 
   if (!with.schedule.empty() || with.is_change || with.headers != nullptr || !with.message_id.empty() ||
       with.expiration.count() != 0 || with.is_urgent)
     throw turn_error{"a worker can set only the correlation id and the reply address of a message"};
-  add(with_message({{"do", "send"},
-                    {"to", text(to)},
-                    {"correlation", text(with.correlation)},
-                    {"replyTo", with.with_reply_to},
-                    {"optional", !must_exist}},
-                   m));
+  check_send_delay(with.delay);
+  auto effect = with_message({{"do", "send"},
+                              {"to", text(to)},
+                              {"correlation", text(with.correlation)},
+                              {"replyTo", with.with_reply_to},
+                              {"optional", !must_exist}},
+                             m);
+  if (with.delay.count() != 0) effect["delay"] = with.delay.count();
+  add(std::move(effect));
 }
 
 void turn_recorder::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,

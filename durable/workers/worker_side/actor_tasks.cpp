@@ -99,6 +99,8 @@ private:
       return result_with_reason("rejected", e.what());
     } catch (const permanent_failure& e) {
       return result_with_reason("rejected", e.what());
+    } catch (const retryable_failure& e) {
+      return with_retry_delay(fail(exception_text(e)), e);
     } catch (...) {
       return fail(current_exception_text("a handler threw an exception that is not a std::exception"));
     }

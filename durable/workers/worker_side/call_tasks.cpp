@@ -81,6 +81,7 @@ std::shared_ptr<running_call> running_call_in(const fields& task) {
   auto call = std::make_shared<running_call>();
   call->request.attempts = static_cast<std::uint16_t>(task.number_or("attempts"));
   call->idempotency_key = task.text("key");
+  call->traceparent = task.text_or("traceparent");
   if (task.has("progress")) {
     const auto progress = task.body("progress");
     call->earlier_progress.assign(reinterpret_cast<const char*>(progress.data()), progress.size());
@@ -132,6 +133,8 @@ item result_of_code(const std::function<item()>& code) {
     return result_with_reason("rejected", unreadable.what());
   } catch (const permanent_failure& failure) {
     return result_with_reason("rejected", failure.what());
+  } catch (const retryable_failure& failure) {
+    return with_retry_delay(result_with_reason("failed", exception_text(failure)), failure);
   } catch (...) {
     return result_with_reason("failed", current_exception_text());
   }

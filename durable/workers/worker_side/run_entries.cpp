@@ -87,6 +87,8 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
   if (spec.options != call_options{} || spec.is_function()) out["policy"] = step_policy_fields(spec, to);
   if (spec.undoes != 0) out["undoes"] = spec.undoes;
   if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
+  if (spec.delay != 0) out["delay"] = spec.delay;
+  if (spec.is_detached) out["detached"] = true;
   if (spec.answers != 0) out["answers"] = spec.answers;
   if (!spec.refusal.empty()) out["reason"] = text_value(to, spec.refusal);
   return out;

@@ -123,8 +123,9 @@ item stopped_run_result(const std::string& why, std::optional<std::size_t> match
 }
 
 std::unique_ptr<execution> new_execution(const actor_kind& kind, std::string_view name) {
-  return std::make_unique<execution>(std::string{name}, &kind.workflow->code,
-                                     workflows::code_rules{kind.is_strict, &kind.workflow->revisions});
+  return std::make_unique<execution>(
+      std::string{name}, &kind.workflow->code,
+      workflows::code_rules{kind.is_strict, &kind.workflow->revisions, /*is_check=*/false, kind.hooks});
 }
 
 // Returns a result without the changes, or nullopt if the event does not fit the execution.

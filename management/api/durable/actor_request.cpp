@@ -1,10 +1,12 @@
 #include "management/api/durable/actor_request.hpp"
 
+#include "base/error_info.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
+#include "net/http/structured_string.hpp"
 
 #include <atomic>
 #include <memory>
@@ -48,6 +50,16 @@ std::string text_of_error(const typed_json& reply) {
   return text && text->is_string() ? std::string{text->get_string()} : reply.json;
 }
 
+response response_of_error(unsigned status, const typed_json& reply, std::string_view error) {
+  const auto [text, info] = read_reason(text_of_error(reply));
+  auto out = error_response(status, text, error);
+  if (!info) return out;
+  // The data is valid JSON, and parsing it could round a number.
+  out.body.insert(out.body.rfind('}'),
+                  R"(,"code":")" + info->code + '"' + (info->data.empty() ? "" : R"(,"data":)" + info->data));
+  return out;
+}
+
 response key_conflict() {
   return error_response(409,
                         "this Idempotency-Key was used for another message to this actor: use a new key");
@@ -81,8 +93,17 @@ void actor_request::set_header(std::string_view name, field_value value) {
 }
 
 void actor_request::set_key(const std::string& key) {
-  set_header(requests::key_header, field_value::of_string(requests::scoped_digest(
-                                       account_name(order_.user, order_.external.get()), key)));
+  set_header(requests::key_header, field_value::of_string(digest_of_key(key)));
+}
+
+// Version 0.4 keeps the quotes. So they stay while a member runs it, and its records remain valid.
+std::string actor_request::digest_of_key(std::string_view key) {
+  const auto account = account_name(order_.user, order_.external.get());
+  auto as_given = requests::scoped_digest(account, key);
+  const auto bare = structured_string_in(key);
+  if (!bare || bare->empty() || !actors_->supports_0_5()) return as_given;
+  set_header(requests::former_key_header, field_value::of_string(std::move(as_given)));
+  return requests::scoped_digest(account, *bare);
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
@@ -161,9 +182,7 @@ void actor_request::await_reply(std::chrono::milliseconds within, reply_taker ta
 
 void actor_request::start_call(const call_terms& terms,
                                std::function<void(const durable_view::call_result&)> done) && {
-  auto key = terms.key.empty()
-                 ? ""
-                 : requests::scoped_digest(account_name(order_.user, order_.external.get()), terms.key);
+  auto key = terms.key.empty() ? "" : digest_of_key(terms.key);
   actor_call out{std::move(order_), std::move(key), terms.is_key_generated, actor_call::end::reply,
                  terms.within};
   if (terms.within.count() == 0) {

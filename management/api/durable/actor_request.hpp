@@ -23,6 +23,9 @@ namespace posthorn::http {
 [[nodiscard]] std::string actor_in_path(const call& asked);
 // Returns the text of a reply of the type `posthorn.error`.
 [[nodiscard]] std::string text_of_error(const typed_json& reply);
+// Returns the response for such a reply, with the code and data of its error.
+[[nodiscard]] response response_of_error(unsigned status, const typed_json& reply,
+                                         std::string_view error = {});
 [[nodiscard]] response key_conflict();
 
 class actor_request {
@@ -68,6 +71,7 @@ public:
   }
 
 private:
+  [[nodiscard]] std::string digest_of_key(std::string_view key);
   void publish(std::function<void(std::optional<response>)> done) const;
 
   publish_get_view* mail_;

@@ -113,7 +113,7 @@ response response_of_reply(const std::optional<typed_json>& reply, const std::st
   if (reply->type == requests::dropped_type) return error_response(503, requests::dropped_reason, "dropped");
   if (reply->type == requests::unknown_type)
     return error_response(404, "the actor has no request of this user with this key, or the key has expired");
-  if (reply->type == "posthorn.error") return error_response(422, text_of_error(*reply), "failed");
+  if (reply->type == "posthorn.error") return response_of_error(422, *reply, "failed");
   if (reply->json.empty())
     return error_response(502, "the actor's reply of the type " + in_quotes(reply->type) + " is not JSON");
   return {200, "application/json", reply->json, {{"Posthorn-Type", percent_encoded(reply->type)}}};

@@ -52,7 +52,8 @@ constexpr std::string_view openapi_frame = R"({
     "IdReuse": {"type": "string", "enum": ["join", "refuse", "new"],
                 "description": "The policy if the run exists. The default is that of the workflow."},
     "Error": {"type": "object", "required": ["error", "reason"],
-              "properties": {"error": {"type": "string"}, "reason": {"type": "string"}}}}}})";
+              "properties": {"error": {"type": "string"}, "reason": {"type": "string"},
+                             "code": {"type": "string"}, "data": {}}}}}})";
 
 json::object typed_schema(const char* type) { return {{"type", type}}; }
 
@@ -232,6 +233,8 @@ public:
     started["started"] = typed_schema("boolean");
     replies_.push_back(closed_object_schema(std::move(started)));
     fields_["reuse"] = component_reference("schemas/IdReuse");
+    fields_["delay"] =
+        boost::json::object{{"type", "integer"}, {"minimum", 0}, {"description", "in milliseconds"}};
   }
 
   void add(const std::string& name, const json::object& body, const json::object& reply) {

@@ -73,7 +73,7 @@ actor_request request_to_run(const call& asked, std::string_view type, const boo
 std::optional<response> failure_of_run(const std::optional<typed_json>& reply) {
   if (!reply) return error_response(504, "the run did not reply in time; the request may still take effect");
   if (reply->type != "posthorn.error") return std::nullopt;
-  return error_response(reply->detail == error_detail::not_found ? 404 : 409, text_of_error(*reply));
+  return response_of_error(reply->detail == error_detail::not_found ? 404 : 409, *reply);
 }
 
 std::optional<response> refusal_before_upgrade(const route& line, const call& asked) {
@@ -95,6 +95,7 @@ result<boost::json::object> start_in_body(const call& asked, const kind_descript
   const auto* const input = given.find("input");
   const auto reuse = given.text("reuse");
   const auto* const signal = given.find("signal");
+  const auto delay = given.number("delay", 0, requests::delay_max.count());
   if (auto wrong = given.fault()) return std::move(*wrong);
   boost::json::object out;
   out["input"] = input != nullptr ? *input : boost::json::value(boost::json::object_kind);
@@ -105,6 +106,7 @@ result<boost::json::object> start_in_body(const call& asked, const kind_descript
     if (const auto valid = check_reuse(*reuse); !valid) return valid.error();
     out["reuse"] = *reuse;
   }
+  if (delay.value_or(0) != 0) out["delay"] = *delay;
   if (signal != nullptr) {
     auto message = signal_of_start(asked, kind, *signal);
     if (!message) return message.error();

@@ -9,6 +9,7 @@
 //   POST /api/workflows/KIND/ID/terminate   {"reason": "undone by hand"}
 //
 // Showing a run requires the permission to read its name, and changing one to write to the default exchange.
+#include "access/service_rights.hpp"
 #include "base/answer_field.hpp"
 #include "base/json_numbers.hpp"
 #include "base/json_text.hpp"
@@ -50,7 +51,10 @@ void command_run(const call& asked, std::string_view type, const boost::json::ob
 }
 
 void end_run(const call& asked, std::string_view type, const responder& answer) {
-  if (auto no = refusal_to_change_run(asked)) return answer(std::move(*no));
+  const bool owns_run =
+      type == requests::cancel_type && may_cancel_run(*asked.permissions("/"), actor_in_path(asked));
+  if (auto no = owns_run ? refusal_of_workflow(asked) : refusal_to_change_run(asked))
+    return answer(std::move(*no));
   auto given = given_values::in_body(asked.request);
   const auto reason = given.text("reason").value_or("requested by the user " + in_quotes(asked.who->name));
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
