@@ -207,7 +207,7 @@ result<access_answer> access_registry::apply(const put_release& c, touched& out)
   const auto& manifest = *c.manifest;
   const auto* const present = find_service(manifest.service);
   if (const auto* const same = present == nullptr ? nullptr : present->find_release(manifest.release)) {
-    if (*same != manifest) {
+    if (!is_same_release(*same, manifest)) {
       return refused("the release " + in_quotes(manifest.release) + " of the service " +
                      in_quotes(manifest.service) +
                      " is stored with another manifest: give this release a new name");

@@ -228,6 +228,28 @@ json::object kind_options_as_json(const kind_manifest& kind) {
   return out;
 }
 
+// The depth of a manifest has a limit.
+void erase_defaults(json::value& schema) {  // NOLINT(misc-no-recursion)
+  if (auto* const members = schema.if_object()) {
+    members->erase("default");
+    for (auto& member : *members) erase_defaults(member.value());
+  } else if (auto* const items = schema.if_array()) {
+    for (auto& item : *items) erase_defaults(item);
+  }
+}
+
+json::object without_schema_defaults(const service_manifest& manifest) {
+  auto out = manifest_as_json(manifest);
+  for (auto& kind : out["kinds"].as_array()) {
+    for (const char* const group : {"messages", "queries", "signals", "updates"}) {
+      auto* const all = kind.as_object().if_contains(group);
+      if (all == nullptr) continue;
+      for (auto& message : all->as_object()) erase_defaults(message.value());
+    }
+  }
+  return out;
+}
+
 void put_capnp_types(json::object& to, const capnp_types& types) {
   to["format"] = "capnp";
   if (types.state != 0) to["state"] = schema_id_text(types.state);
@@ -309,6 +331,10 @@ result<service_manifest> parse_manifest(std::string_view text) {
 }
 
 std::string manifest_text(const service_manifest& manifest) { return json_text(manifest_as_json(manifest)); }
+
+bool is_same_release(const service_manifest& a, const service_manifest& b) {
+  return a == b || without_schema_defaults(a) == without_schema_defaults(b);
+}
 
 result<stored_service> read_service(const json::value& from) try {
   const manifest_part whole{from, "the service"};

@@ -15,6 +15,8 @@ namespace posthorn {
 [[nodiscard]] result<service_manifest> read_manifest(const boost::json::value& from);
 // Leaves out what has its default.
 [[nodiscard]] boost::json::object manifest_as_json(const service_manifest& manifest);
+// Ignores the defaults in JSON Schemas. A computed default differs in each process.
+[[nodiscard]] bool is_same_release(const service_manifest& a, const service_manifest& b);
 
 [[nodiscard]] result<stored_service> read_service(const boost::json::value& from);
 [[nodiscard]] boost::json::object service_as_json(const stored_service& service);

@@ -12,7 +12,7 @@ from .build_host import NPM_CPU, TREE
 SDK = TREE / "sdk/typescript"
 COMPILER = f"@typescript/typescript-linux-{NPM_CPU}"
 # The sources import the types of these packages.
-TYPES = ("@types/node", "@types/ws", "sucrase", "undici-types")
+TYPES = ("@opentelemetry/api", "@types/node", "@types/ws", "sucrase", "undici-types")
 
 
 def needed_packages() -> list[bundle.Library]:
@@ -24,12 +24,14 @@ def needed_packages() -> list[bundle.Library]:
 def compile_sdk(scratch: Path) -> Path:
     """Returns the folder with the compiled modules."""
     shutil.copytree(SDK / "src", scratch / "src")
-    for name in ("package.json", "tsconfig.json"):
+    for name in ("package.json", "tsconfig.json", "tsconfig.cjs.json"):
         shutil.copy(SDK / name, scratch)
     bundle.unpack(scratch / "node_modules", needed_packages())
     compiler = scratch / "node_modules" / COMPILER / "lib/tsc"
     compiler.chmod(0o755)
     subprocess.run([compiler], cwd=scratch, check=True)
+    subprocess.run([compiler, "-p", "tsconfig.cjs.json"], cwd=scratch, check=True)
+    (scratch / "dist/cjs/package.json").write_text('{"type": "commonjs"}\n')
     return scratch / "dist"
 
 

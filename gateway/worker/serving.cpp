@@ -1,5 +1,6 @@
 #include "gateway/worker/serving.hpp"
 
+#include "access/service_json.hpp"
 #include "access/service_rights.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/replication.hpp"
@@ -125,7 +126,7 @@ bool serving::is_registered() const {
   const auto access = node_.access->snapshot();
   const auto* const service = access->find_service(info_.manifest->service);
   const auto* const stored = service == nullptr ? nullptr : service->find_release(info_.manifest->release);
-  return stored != nullptr && manifest_text(*stored) == manifest_text(*info_.manifest);
+  return stored != nullptr && is_same_release(*stored, *info_.manifest);
 }
 
 void serving::on_outage(bool predates_outage) {

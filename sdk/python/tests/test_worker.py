@@ -251,3 +251,10 @@ def test_a_release_depends_on_imported_sources_but_not_on_their_place(tmp_path, 
         return release_of({}, ["app"])
 
     assert [name for name in sources if release(name) == release(None)] == ["unused.py"]
+
+
+def test_the_defaults_of_schemas_do_not_change_a_release():
+    def release(**schema):
+        return release_of({"kinds": [{"messages": {"say": {"schema": {"properties": {"at": schema}}}}}]}, [])
+
+    assert release(type="number", default=1) == release(type="number", default=2) != release(type="string", default=1)

@@ -28,20 +28,3 @@ function copyOf(value: unknown, copies: Map<object, object>): unknown {
   for (const field of Object.values(fields)) if ('value' in field) field.value = copyOf(field.value, copies);
   return Object.defineProperties(copy, fields);
 }
-
-/** The values of these keywords map names to schemas. */
-const namedSchemas = new Set(['properties', 'patternProperties', 'dependentSchemas', '$defs', 'definitions']);
-/** The values of these keywords are data. */
-const literals = new Set(['const', 'enum', 'examples', 'dependentRequired']);
-
-/** Returns a copy of a JSON Schema without the keyword `default`. */
-export function withoutDefaults(schema: unknown, hasNames = false): unknown {
-  if (Array.isArray(schema)) return schema.map(part => withoutDefaults(part));
-  if (!isPlain(schema)) return schema;
-  const entries = Object.entries(schema).flatMap(([key, part]) => {
-    if (hasNames) return [[key, withoutDefaults(part)]];
-    if (key === 'default') return [];
-    return [[key, literals.has(key) ? part : withoutDefaults(part, namedSchemas.has(key))]];
-  });
-  return Object.fromEntries(entries);
-}

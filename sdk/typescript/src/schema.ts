@@ -1,5 +1,5 @@
 import { handled, reject } from './errors.js';
-import { copyDefaults, hasNestedDefault, withoutDefaults } from './schema-defaults.js';
+import { copyDefaults, hasNestedDefault } from './schema-defaults.js';
 
 /** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -61,15 +61,8 @@ export function lackingFields(schema: Schema, value: unknown): string[] {
   return paths.every(path => path.length === 1 && !(path[0]! in value)) ? [...new Set(paths.flat())] : [];
 }
 
-/**
- * Returns the JSON Schema for OpenAPI, if the library can make one. It has no defaults: a computed one looks like
- * a constant there, and would give each process another manifest.
- */
+/** Returns the JSON Schema for OpenAPI, if the library can make one. */
 export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
-  return withoutDefaults(describe(schema)) as object | undefined;
-}
-
-function describe(schema: Schema | undefined): object | undefined {
   try {
     return schema?.['~standard'].jsonSchema?.input({ target: 'draft-2020-12' });
   } catch {
@@ -82,7 +75,7 @@ function describe(schema: Schema | undefined): object | undefined {
 function mayShareDefault(schema: Schema): boolean {
   let shares = sharing.get(schema);
   if (shares === undefined) {
-    const described = describe(schema);
+    const described = jsonSchemaOf(schema);
     shares = described ? hasNestedDefault(described) : schema['~standard'].jsonSchema !== undefined;
     sharing.set(schema, shares);
   }

@@ -29,12 +29,11 @@ test('a release changes with the manifest, imported files and the lock file, and
   );
 });
 
-test('a computed default changes neither the manifest nor the release', () => {
+test('a computed default does not change the release, and stays in the manifest', () => {
   let count = 0;
   const computed = z.number().default(() => ++count);
-  const say = z.object({ default: computed, list: z.array(z.union([z.string(), z.object({ at: computed })])) });
-  const manifest = () =>
-    JSON.stringify(new Service('chat', [actor('room', { schemas: { say }, on: { say() {} } })], {}).manifest);
-  assert.equal(manifest(), manifest());
-  assert.match(manifest(), /"properties":{"default":{"type":"number"}/);
+  const say = z.object({ at: computed, list: z.array(z.union([z.string(), z.object({ at: computed })])) });
+  const service = () => new Service('chat', [actor('room', { schemas: { say }, on: { say() {} } })], {});
+  assert.equal(service().release, service().release);
+  assert.match(JSON.stringify(service().manifest), /"default":\d/);
 });

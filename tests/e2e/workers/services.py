@@ -87,6 +87,17 @@ def test_a_release_that_contradicts_the_stored_ones_is_refused(t):
     equal(releases(node), ("1", ["1"]))
 
 
+def test_the_workers_of_a_release_may_differ_in_the_defaults_of_their_schemas(t):
+    def with_field(**field):
+        return shop(kinds=[{**STOCK, "messages": {"add": {"schema": {"anyOf": [{"properties": {"at": field}}]}}}}])
+
+    node = standalone(t)
+    register(t, node, with_field(type="number", default=1))
+    register(t, node, with_field(type="number", default=2))
+    require_refused(t, node, with_field(type="string", default=1), "another manifest")
+    equal(releases(node), ("1", ["1"]))
+
+
 def test_json_workers_and_cpp_programs_share_no_kind(t):
     (name, _), = stored.each_store(t, formats="17")
     require_refused(t, t.node(name), shop(kinds=[actor("plain", "add")]), "C++ program")

@@ -11,7 +11,7 @@ const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock
  * Paths and dates are left out, so that all copies of a program have the same release.
  */
 export function releaseOf(manifest: object, roots: readonly string[]): string {
-  const hash = createHash('sha256').update(JSON.stringify(manifest));
+  const hash = createHash('sha256').update(JSON.stringify(manifest, withoutDefault));
   const files = new Set(roots.flatMap(findModule));
   const locks = new Set([...files].flatMap(findLockFile));
   // The loop also visits the files that it adds.
@@ -24,6 +24,11 @@ export function releaseOf(manifest: object, roots: readonly string[]): string {
   }
   for (const lock of locks) hash.update('\0').update(readFileSync(lock));
   return hash.digest('hex').slice(0, 12);
+}
+
+/** A schema's default may be computed, and so differ in each process. */
+function withoutDefault(key: string, value: unknown): unknown {
+  return key === 'default' ? undefined : value;
 }
 
 function findModule(path: string): string[] {

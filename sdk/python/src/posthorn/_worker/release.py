@@ -21,7 +21,7 @@ def release_of(manifest: object, modules: Iterable[str]) -> str:
     roots = dict(found for name in modules for found in _locate(name))
     files = list(roots)
     locks = dict.fromkeys(lock for file in files for lock in _lock_files(file))
-    digest = hashlib.sha256(dump_json(manifest))
+    digest = hashlib.sha256(dump_json(_without_defaults(manifest)))
     # The loop also visits the files that it adds.
     for file in files:
         source = file.read_bytes()
@@ -32,6 +32,13 @@ def release_of(manifest: object, modules: Iterable[str]) -> str:
     for lock in locks:
         digest.update(b"\0" + lock.read_bytes())
     return digest.hexdigest()[:12]
+
+
+def _without_defaults(part: object) -> object:
+    """A schema's default may be computed, and so differ in each process."""
+    if isinstance(part, dict):
+        return {key: _without_defaults(value) for key, value in part.items() if key != "default"}
+    return [_without_defaults(value) for value in part] if isinstance(part, list) else part
 
 
 def _locate(name: str) -> Iterator[tuple[Path, Path]]:
