@@ -120,6 +120,23 @@ void finish_loan(const service_client& client) {
 
 }  // namespace
 
+TEST_CASE("a client has hooks and delays", "[service_client]") {
+  a_node bank;
+  std::string seen;
+  const auto note = [&seen](hook_info& info) -> hook_end {
+    if (info.actor == "loan/3") throw std::runtime_error{"not this one"};
+    seen += info.actor + ' ' + info.name;
+    return [&seen](std::string_view failure) { seen += failure.empty() ? ". " : "! "; };
+  };
+  const auto client = bank.connect({.hooks = {note}});
+  const auto run = client.start(loan["1"], amount(5), {.delay = 1h}).value();
+  CHECK(run.describe().value().begins_at.has_value());
+  CHECK(fails(client.run(loan["2"]).cancel(), errc::refused, error_detail::not_found));
+  CHECK(fails(client.start(loan["3"], amount(5)), errc::refused));
+  CHECK(fails(run.cancel("", {.delay = 1h}), errc::refused));
+  CHECK(seen == "loan/1 posthorn.start. loan/1 posthorn.steps. loan/2 posthorn.cancel! ");
+}
+
 TEST_CASE("a client calls actors by handles and by names", "[service_client]") {
   a_node bank;
   const auto client = bank.connect();
