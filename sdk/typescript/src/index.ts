@@ -1,13 +1,27 @@
 export { actor } from './actors/actor.js';
 export type { Actor, ActorDefinition, ActorOptions, Subscription } from './actors/actor-types.js';
+export type { ListEntry } from './actors/lists.js';
 export { type ActorMap, type MapOf, map, type PageOptions, type ReadonlyActorMap } from './actors/maps.js';
 export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } from './actors/turn.js';
+export { checkActors, type StateCheckOptions, type StateSource } from './check/check-actors.js';
 export { type CheckOptions, checkRuns, type RunSource } from './check/check-runs.js';
 export type { DeployReport, Finding, VersionUse } from './check/report.js';
+export type { IgnoredField, KindReport, StateReport } from './check/state-report.js';
+export type { ActorLine, ImportFailure, ImportOptions, ImportReport } from './client/actor-import.js';
+export type {
+  ActorFailure,
+  Actors,
+  ExportOptions,
+  PutOptions,
+  StoredState,
+  SweepOptions,
+  SweepReport,
+} from './client/actors.js';
 export type { CallOptions, RequestOptions, SendOptions, WaitOptions } from './client/calls.js';
 export type { Client, ClientOptions, FindOptions } from './client/client.js';
 export type { Job, JobOptions, Jobs } from './client/jobs.js';
 export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
+export type { ListFilter, ListOptions, ListPage, ListRow } from './client/lists.js';
 export type { ResetPlan, ResetStep, Run, RunDescription, RunState, StartedRun, StepDescription } from './client/run.js';
 export type {
   ScheduleDefinition,
@@ -35,6 +49,7 @@ export {
 } from './errors.js';
 export type { Hook, HookInfo, HookOptions } from './hooks.js';
 export type { Stored } from './json.js';
+export type { LineSource } from './json-lines.js';
 export { type Kind, type KindOptions, remote } from './kind.js';
 export type { Schema } from './schema.js';
 export { type App, type ServeOptions, serve } from './serve.js';

@@ -11,11 +11,12 @@ import type { Site } from './strict.js';
 /**
  * A kind of actors or runs, as its callers see it.
  * `Messages` and `Queries` have one method for each message, from its body to its reply.
+ * `Rows` has the type of a row for each list.
  */
-export interface Kind<Messages = unknown, Queries = unknown, Index extends string = string> {
+export interface Kind<Messages = unknown, Queries = unknown, Index extends string = string, Rows = unknown> {
   readonly name: string;
   /** Carries the types. It does not exist at run time. */
-  readonly '~types'?: { messages: Messages; queries: Queries; index: Index };
+  readonly '~types'?: { messages: Messages; queries: Queries; index: Index; rows?: Rows };
 }
 
 /**

@@ -232,3 +232,42 @@ workflow('parcel', async w => {
   // @ts-expect-error: a workflow is not an activity.
   w.activity(order, { sku: 'lamp' });
 });
+
+const sale = actor('sale', {
+  state: { customer: '', at: 0, cents: 0 },
+  on: { pay: (turn, m: { cents: number }) => (turn.state.cents += m.cents) },
+  indexes: { customer: state => state.customer },
+  lists: {
+    ofCustomer: s => ({ value: s.customer, sort: s.at, row: { cents: s.cents, at: new Date(s.at) } }),
+    paid: s => (s.cents > 0 ? { sort: new Date(s.at) } : undefined),
+    large: s => s.cents > 100 && { sort: s.cents, row: s.customer },
+  },
+});
+typeOf((await client.list(sale, { list: 'ofCustomer', value: 'anna' })).rows[0]!.row).is<{
+  cents: number;
+  at: string;
+}>();
+typeOf((await client.list(sale, { list: 'paid', from: new Date() })).rows[0]!.row).is<null>();
+typeOf((await client.list(remote<typeof sale>('sale'), { list: 'large' })).rows[0]!.row).is<string>();
+typeOf((await client.list(remote<Actor>('sale'), { list: 'any' })).rows[0]!.row).is<unknown>();
+typeOf((await client.list(sale, { list: 'customer', value: 'anna' })).rows).is<{ id: string }[]>();
+typeOf((await client.list(stock)).rows).is<{ id: string }[]>();
+typeOf(await client.count(sale, { list: 'paid', before: 5 })).is<number>();
+typeOf(await client.count(stock)).is<number>();
+typeOf((await client.count(order)).exact).is<boolean>();
+sale satisfies Actor<{ pay(m: { cents: number }): number }>;
+stock satisfies Actor;
+// @ts-expect-error: there is no such list.
+client.list(sale, { list: 'unpaid' });
+// @ts-expect-error: this kind has no lists.
+client.list(stock, { list: 'paid' });
+// @ts-expect-error: there is no such list.
+client.count(sale, { list: 'unpaid' });
+// @ts-expect-error: an index has no sort key.
+client.list(sale, { list: 'customer', value: 'anna', descending: true });
+// @ts-expect-error: `find` reads only indexes.
+client.find(sale, { index: 'paid', value: '' });
+// @ts-expect-error: a sort key is a number or a date.
+actor('wrong', { state: { name: '' }, on: {}, lists: { byName: s => ({ sort: s.name }) } });
+// @ts-expect-error: the state has no such field.
+actor('wrong', { state: { at: 0 }, on: {}, lists: { byTime: s => ({ sort: s.time }) } });

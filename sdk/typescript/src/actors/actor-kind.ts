@@ -1,12 +1,15 @@
 import { types } from 'node:util';
-import { checkString } from '../arguments.js';
+import { checkString, checkText } from '../arguments.js';
 import { type Definition as Arguments, definition as definedBy } from '../definition.js';
 import { milliseconds } from '../duration.js';
 import { kindOptions } from '../kind.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
+import type { Site } from '../strict.js';
 import type { ActorDefinition, ActorOptions } from './actor-types.js';
+import { DeclaredFields } from './declared-fields.js';
+import { indexOfList } from './lists.js';
 import { StateFormat } from './state-format.js';
 
 type Code = (...args: unknown[]) => unknown;
@@ -31,6 +34,17 @@ export interface Handler {
   turnCount: number;
 }
 
+/** A state that the kind's code has accepted. */
+export interface CheckedState {
+  /** The state as a turn would store it. */
+  readonly json: string;
+  readonly indexes: Record<string, string | null> | undefined;
+  /** The paths of the fields that the code would never read. */
+  readonly ignored: string[];
+}
+
+const indexValueSizeMax = 200;
+
 /** The checked definition of a kind of actors. */
 export class ActorKind {
   readonly definedAt = lineOfCaller();
@@ -40,9 +54,12 @@ export class ActorKind {
   readonly messages: Map<string, Handler>;
   readonly queries: Map<string, Handler>;
   readonly replies: Map<string, Handler>;
-  readonly #indexes: [string, (state: object) => string | null | undefined][];
+  /** It includes the lists. */
+  readonly #indexes: (readonly [string, (state: object) => string | null | undefined])[];
   readonly #subscriptions: NonNullable<Definition['subscriptions']>;
   readonly #options: object;
+  /** The first check makes it. */
+  #declared: DeclaredFields | undefined;
 
   constructor(
     readonly name: string,
@@ -58,6 +75,7 @@ export class ActorKind {
       queries,
       replies,
       indexes,
+      lists,
       subscriptions,
       ...options
     } = definition;
@@ -69,6 +87,11 @@ export class ActorKind {
     this.queries = handlersOf(queries, schemas);
     this.replies = handlersOf(replies, {});
     this.#indexes = Object.entries(indexes ?? {});
+    for (const [list, compute] of Object.entries(lists ?? {})) {
+      if (Object.hasOwn(indexes ?? {}, list))
+        throw new TypeError(`the kind '${name}' has both an index and a list '${list}'`);
+      this.#indexes.push(indexOfList(list, compute));
+    }
     this.#subscriptions = subscriptions ?? [];
     this.#options = actorOptions(name, options);
     this.#checkNames(schemas);
@@ -85,6 +108,23 @@ export class ActorKind {
         return [name, value === null ? null : checkString(value, `the value of the index '${name}'`)];
       }),
     );
+  }
+
+  /** Runs the migrations, indexes and lists on a state that this code may not have written. Throws if it is unusable. */
+  check(given: string, version: number, site: Site): CheckedState {
+    if (!/^\s*\{/.test(given)) throw new TypeError('the state must be an object');
+    const { state, cleared } = this.state.parse(given, version, site);
+    const { indexes: ofIndexes = {}, lists = {} } = this[definedBy][1] as Definition;
+    this.#declared ??= new DeclaredFields(this.state.given, [
+      ...[...this.messages.values(), ...this.queries.values(), ...this.replies.values()].map(({ code }) => code),
+      ...Object.values({ ...ofIndexes, ...lists }),
+    ]);
+    const ignored = this.#declared.ignoredIn(state);
+    const json = this.state.stringify(state, cleared, site);
+    const indexes = this.indexValues(json);
+    for (const name in ofIndexes)
+      checkText(indexes![name] ?? '', `the value of the index '${name}'`, indexValueSizeMax);
+    return { json, indexes, ignored };
   }
 
   manifest(): object {
@@ -132,7 +172,10 @@ function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<st
 }
 
 function actorOptions(name: string, options: ActorOptions): object {
-  const { attempts, retryMin, retryMax, strictOrder, forgetAfter, stashMax, changes, ...common } = options;
+  const { attempts, retryMin, retryMax, strictOrder, forgetAfter, stashMax, changes, ...rest } = options;
+  const { changesTombstones, ...common } = rest;
+  if (changesTombstones && !changes)
+    throw new TypeError(`the kind '${name}' has 'changesTombstones', but no 'changes'`);
   return {
     ...kindOptions(name, common),
     attempts,
@@ -142,5 +185,7 @@ function actorOptions(name: string, options: ActorOptions): object {
     forgetAfter: milliseconds(forgetAfter),
     stashMax,
     changes,
+    // An older node refuses this option even if it is false.
+    changesTombstones: changesTombstones || undefined,
   };
 }

@@ -1,5 +1,7 @@
+import { losesDigits } from '../exact-numbers.js';
 import { validate } from '../schema.js';
 import { runInScope } from '../scope.js';
+import { describeError } from '../source-lines.js';
 import { refuseOrWarn, type Site, warnAt } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import { resultOfError } from '../worker/failures.js';
@@ -11,6 +13,7 @@ import { TurnRecorder } from './turn-recorder.js';
 
 const emptyState =
   '`turn.state = {}` brings the defaults back, and a strict service keeps them cleared: assign the fields';
+const roundedNumber = 'the state contains a number that JavaScript would round: write it as a string';
 const unawaitedRead =
   'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
 
@@ -40,7 +43,7 @@ export class ActorTask {
   /** Handlers that do not await all run before this returns. */
   async run(): Promise<void> {
     const { kind, task } = this;
-    if (task.item.do === 'index') return this.#refresh();
+    if (task.item.do === 'index') return task.item.check ? this.#check() : this.#refresh();
     for (let at = 0; at < this.#messages.length && !task.isAborted && !task.hasEnded; at++) {
       const message = this.#messages[at]!;
       let handler: Handler | undefined;
@@ -121,6 +124,22 @@ export class ActorTask {
       this.#sendState(0, state, new Bodies(this.task.bodyMax), true);
     } catch (error) {
       this.#fail(0, error);
+    }
+  }
+
+  /** A bad candidate is not logged, because the importer gets the reason. */
+  #check(): void {
+    const { kind, task } = this;
+    try {
+      const given = this.#state ?? '';
+      const { json, indexes, ignored } = kind.check(given, this.#version, task.siteOf(kind.definedAt));
+      if (losesDigits(given)) throw new RangeError(roundedNumber);
+      const bodies = new Bodies(task.bodyMax);
+      const state = bodies.add(json, 'the state');
+      const { version } = kind.state;
+      task.result({ at: 0, verdict: 'done', checked: true, state, version, indexes, ignored, b: bodies.all });
+    } catch (error) {
+      task.result({ at: 0, verdict: 'failed', reason: describeError(error) });
     }
   }
 

@@ -1,10 +1,15 @@
 import type { Duration } from '../duration.js';
 import type { Kind, KindOptions } from '../kind.js';
+import type { ListFunctions } from './lists.js';
 import type { Answer, Turn } from './turn.js';
 
 /** A kind of durable actors. Each id has its own state, and handles one message at a time. */
-export interface Actor<Messages = unknown, Queries = unknown, Index extends string = string>
-  extends Kind<Messages, Queries, Index> {}
+export interface Actor<
+  Messages = unknown,
+  Queries = unknown,
+  Index extends string = string,
+  Rows = Record<string, unknown>,
+> extends Kind<Messages, Queries, Index, Rows> {}
 
 export interface ActorOptions extends KindOptions {
   /** A message whose handler throws is dead-lettered after this many attempts. Default: 101. */
@@ -21,6 +26,8 @@ export interface ActorOptions extends KindOptions {
   stashMax?: number;
   /** The exchange or queue that gets each new state. */
   changes?: string;
+  /** A forgotten actor sends an empty body to `changes`, which is a tombstone in a Kafka topic. */
+  changesTombstones?: boolean;
 }
 
 /** Turns published messages into turns of the handler `message`. */
@@ -40,8 +47,16 @@ export type Subscription<Message = string> =
 // biome-ignore lint/suspicious/noExplicitAny: the user's annotation gives this parameter its type.
 type Annotated = any;
 
-export interface ActorDefinition<State, Maps, Schemas, Replies extends string, Index extends string, On, Queries>
-  extends ActorOptions {
+export interface ActorDefinition<
+  State,
+  Maps,
+  Schemas,
+  Replies extends string,
+  Index extends string,
+  On,
+  Queries,
+  Lists = ListFunctions<State>,
+> extends ActorOptions {
   /** The state of a new actor. It also supplies the top-level fields that a stored state has never had. */
   state?: State;
   /** The schema version of the state. Raise it when the state's meaning changes. Default: 0. */
@@ -60,5 +75,7 @@ export interface ActorDefinition<State, Maps, Schemas, Replies extends string, I
   replies?: Record<Replies, NoInfer<(turn: Turn<State, Maps, Replies>, answer: Answer<Annotated>) => void>>;
   /** Values by which `find` searches the actors. An actor without a value is not in the index. */
   indexes?: Record<Index, (state: NoInfer<State>) => string | null | undefined>;
+  /** Sorted lists, which `client.list` reads page by page. Each function returns `{ value, sort, row }` or nothing. */
+  lists?: Lists;
   subscriptions?: readonly Subscription<NoInfer<keyof On>>[];
 }

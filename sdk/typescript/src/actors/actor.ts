@@ -1,6 +1,7 @@
 import type { InputOf, OutputOf, Schema } from '../schema.js';
 import { ActorKind } from './actor-kind.js';
 import type { Actor, ActorDefinition } from './actor-types.js';
+import type { ListFunctions, RowsOf } from './lists.js';
 import type { MapOf } from './maps.js';
 import type { Deferred, Turn, View } from './turn.js';
 
@@ -39,13 +40,15 @@ export function actor<
   Index extends string,
   On extends Handlers<Turn<State, Maps, Replies>, Schemas>,
   Queries extends Handlers<Readonly<State>, Schemas, [view: View<Maps>]>,
+  Lists extends ListFunctions<State> = ListFunctions<State>,
 >(
   name: string,
-  definition: ActorDefinition<State, Maps, Schemas, Replies, Index, On, Queries>,
+  definition: ActorDefinition<State, Maps, Schemas, Replies, Index, On, Queries, Lists>,
 ): Actor<
   Signatures<On, Schemas>,
   string extends keyof Queries ? None : Signatures<Queries, Schemas>,
-  string extends Index ? never : Index
+  string extends Index ? never : Index,
+  string extends keyof Lists ? None : RowsOf<Lists>
 > {
   return new ActorKind(name, definition as never);
 }

@@ -21,7 +21,7 @@ export class StateFormat {
   readonly #fields: readonly string[];
 
   constructor(
-    private readonly given: object = {},
+    readonly given: object = {},
     readonly version = 0,
     private readonly migrations: Record<number, (old: unknown) => object> = {},
   ) {

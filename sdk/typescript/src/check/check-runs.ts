@@ -10,7 +10,7 @@ import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
 import { openRuns } from './open-runs.js';
 import { checkReplay } from './replay.js';
-import { DeployReport, type VersionUse } from './report.js';
+import { DeployReport, oneLine, type VersionUse } from './report.js';
 
 /** A client or a test node stands for its open runs. The file `-` is the standard input. */
 export type RunSource = Client | { file: string } | { text: string };
@@ -99,9 +99,4 @@ class Checker {
     const key = [workflow, change, String(version).padStart(16)].join('\0');
     this.#versions.set(key, { workflow, change, version, runs: (this.#versions.get(key)?.runs ?? 0) + 1 });
   }
-}
-
-/** Joins a reason and its stack trace as the node does. */
-function oneLine(reason: string): string {
-  return reason.replaceAll('\n    at ', ' | at ').replace(/\n\s*/g, ' ');
 }

@@ -1,7 +1,11 @@
-// Under `posthorn check`, the program's call of `serve` checks its workflows, and ends the process.
+// Under `posthorn check`, the program's call of `serve` checks its workflows and actors, and ends the process.
 
+import { ActorKind } from '../actors/actor-kind.js';
 import { type ConnectOptions, connect } from '../connect.js';
 import type { Kind } from '../kind.js';
+import { ownKind } from '../own-kind.js';
+import { WorkflowKind } from '../workflows/workflow-kind.js';
+import { checkActors } from './check-actors.js';
 import { checkRuns } from './check-runs.js';
 import { DeployReport } from './report.js';
 
@@ -11,7 +15,10 @@ export const checkVariable = 'POSTHORN_CHECK';
 export const checkExitCodes = { passed: 90, failed: 91 };
 
 export interface CheckRequest {
+  /** An export of runs. */
   file?: string;
+  /** An export of actors. */
+  states?: string;
   url?: string;
 }
 
@@ -26,7 +33,7 @@ export async function checkInsteadOfServing(
   strict: boolean,
 ): Promise<never> {
   openCount++;
-  const report = await reportFor(kinds, options, strict).catch(error =>
+  const report = await outcomeFor(kinds, options, strict).catch(error =>
     Object.assign(new DeployReport(), { failure: error.message }),
   );
   hasFailed ||= !report.passed;
@@ -35,14 +42,22 @@ export async function checkInsteadOfServing(
   return new Promise(() => {});
 }
 
-async function reportFor(
+async function outcomeFor(
   kinds: readonly Kind[],
   { hooks, ...options }: ConnectOptions,
   strict: boolean,
-): Promise<DeployReport> {
-  const { file, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
-  return checkRuns(kinds, file === undefined ? await connect(url === undefined ? options : { url }) : { file }, {
-    strict,
-    hooks,
-  });
+): Promise<{ passed: boolean; text: string }> {
+  const { file, states: statesFile, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
+  const readsFiles = file !== undefined || statesFile !== undefined;
+  const client = readsFiles ? undefined : await connect(url === undefined ? options : { url });
+  const has = (type: typeof ActorKind | typeof WorkflowKind) => kinds.some(kind => ownKind(kind) instanceof type);
+  const stateSource = statesFile === undefined ? has(ActorKind) && client : { file: statesFile };
+  const states = stateSource ? await checkActors(kinds, stateSource, { strict }) : undefined;
+  // A check that has nothing to read must not pass. `checkRuns` fails for code without a workflow.
+  const needsRuns = has(WorkflowKind) || !states || states.refusal !== undefined;
+  const runSource = file === undefined ? needsRuns && client : { file };
+  const runs = runSource ? await checkRuns(kinds, runSource, { strict, hooks }) : undefined;
+  const runsText = runs?.text ?? (has(WorkflowKind) ? 'runs were not checked: add --runs\n' : '');
+  const statesText = states?.text ?? (has(ActorKind) ? 'states were not checked: add --states\n' : '');
+  return { passed: runs?.passed !== false && !states?.hasFindings, text: runsText + statesText };
 }

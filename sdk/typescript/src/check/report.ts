@@ -44,6 +44,16 @@ export class DeployReport {
       `${this.passedCount} passed, ${this.stopping.length} would stop, ${this.unchecked.length} not checked`,
       ...(this.failure === undefined ? [] : [`the check has failed: ${this.failure}`]),
     ];
-    return lines.map(line => `${line.replace(/\p{Cc}\s*/gu, ' ')}\n`).join('');
+    return printable(lines);
   }
+}
+
+/** Joins the lines of a report, without the control characters that names and reasons may contain. */
+export function printable(lines: readonly string[]): string {
+  return lines.map(line => `${line.replace(/\p{Cc}\s*/gu, ' ')}\n`).join('');
+}
+
+/** Joins a reason and its stack trace as the node does. */
+export function oneLine(reason: string): string {
+  return reason.replaceAll('\n    at ', ' | at ').replace(/\n\s*/g, ' ');
 }

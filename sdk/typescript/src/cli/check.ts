@@ -10,16 +10,23 @@ import { type CheckRequest, checkExitCodes, checkVariable } from '../check/check
 import { onEndingSignal } from './child.js';
 import { UsageError } from './dev-options.js';
 
-const usage = `List the runs that a deploy of this code would stop. No step runs.
+const usage = `List the runs that a deploy of this code would stop, and the stored states that
+it would fail on or partly ignore. No step and no handler runs.
 Usage: posthorn check [OPTIONS] [FILE]
 
   FILE                     The program that calls serve() (app.ts)
-  --url URL                Check the open runs of this node, not the program's
+  --url URL                Check the runs and states of this node, not the program's
   --runs EXPORT            Check a file of \`workflows export\`, or - for stdin
+  --states EXPORT          Check a file of \`actors export\`, or - for stdin
 
 If the service is strict, a warning also fails the check.`;
 
-const options = { url: { type: 'string' }, runs: { type: 'string' }, help: { type: 'boolean', short: 'h' } } as const;
+const options = {
+  url: { type: 'string' },
+  runs: { type: 'string' },
+  states: { type: 'string' },
+  help: { type: 'boolean', short: 'h' },
+} as const;
 
 function parsed(args: string[]) {
   try {
@@ -67,7 +74,9 @@ export async function check(words: string[]): Promise<number> {
   const [file = 'app.ts', second] = positionals;
   if (second !== undefined) throw new UsageError(`check runs one file, but got '${file}' and '${second}'`);
   if (values.url !== undefined && values.runs !== undefined) throw new UsageError('give either --url or --runs');
+  if (values.url !== undefined && values.states !== undefined) throw new UsageError('give either --url or --states');
+  if (values.runs === '-' && values.states === '-') throw new UsageError('only one of --runs and --states can be -');
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
     throw new UsageError(`there is no file '${file}': name your program`);
-  return runProgram(file, { file: values.runs, url: values.url });
+  return runProgram(file, { file: values.runs, states: values.states, url: values.url });
 }

@@ -28,7 +28,7 @@ async function run(words: string[]): Promise<number> {
   if (words[0] === '--help' || words[0] === '-h')
     console.log(
       '\nFrom the npm package:\n  dev                      Run a node and a worker, and reload on changes' +
-        '\n  check                    List the runs that a deploy would stop',
+        '\n  check                    List the runs and states that a deploy would break',
     );
   return code;
 }

@@ -9,7 +9,15 @@ import { type HookOptions, Hooks } from '../hooks.js';
 import { fromJson } from '../json.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
-import { checkControls, checkFeature, deadlines, features, needsControls, release05 } from '../wire/features.js';
+import {
+  checkControls,
+  checkFeature,
+  deadlines,
+  features,
+  needsControls,
+  needsRelease05,
+  release05,
+} from '../wire/features.js';
 import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { hookInfoOf } from './call-hooks.js';
@@ -185,6 +193,11 @@ export class Calls {
     return Number.POSITIVE_INFINITY;
   }
 
+  /** Returns the timeout of a call with these options, in milliseconds. */
+  timeoutOf({ timeout }: WaitOptions): number {
+    return timeout === undefined ? this.#timeout : timeoutOf(timeout);
+  }
+
   /** Waits between two polls. */
   pause(time: number): Promise<void> {
     return new Promise(resolve => setTimeout(resolve, time));
@@ -259,7 +272,7 @@ export class Calls {
     if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
     try {
       if (needsControls(item)) checkControls(this.#welcome);
-      if (call.isDelayed) checkFeature(this.#welcome, release05);
+      if (call.isDelayed || needsRelease05(item)) checkFeature(this.#welcome, release05);
       if (Number.isFinite(call.beginBy)) {
         checkFeature(this.#welcome, deadlines);
         item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);

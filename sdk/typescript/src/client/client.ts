@@ -4,6 +4,7 @@ import { ActorKind } from '../actors/actor-kind.js';
 import { checkInteger } from '../arguments.js';
 import { checkNoDelay } from '../delay.js';
 import { realEnvironment } from '../environment.js';
+import { PosthornError } from '../errors.js';
 import type { Stored } from '../json.js';
 import {
   type Arguments,
@@ -23,6 +24,7 @@ import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import type { Workflow } from '../workflows/workflow-types.js';
+import { Actors } from './actors.js';
 import {
   Calls,
   type ClientOptions,
@@ -33,6 +35,7 @@ import {
 } from './calls.js';
 import { Jobs } from './jobs.js';
 import { Limits } from './limits.js';
+import { countActors, type ListFilter, type ListOptions, type ListPage, type ListRow, listActors } from './lists.js';
 import { Requests } from './requests.js';
 import { Run, type StartedRun } from './run.js';
 import { Schedules } from './schedules.js';
@@ -57,6 +60,8 @@ export type FindOptions<Index = string> = WaitOptions &
 
 /** Calls actors and workflows. After a reconnect it repeats its open calls, and an actor handles each of them once. */
 export class Client {
+  /** Exports, imports, edits and migrates stored states. */
+  readonly actors: Actors;
   readonly limits: Limits;
   /** Cancels, terminates, retries or signals all runs that match a search. */
   readonly jobs: Jobs;
@@ -72,6 +77,7 @@ export class Client {
   ) {
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
     this.#requests = new Requests(this.calls, strictness);
+    this.actors = new Actors(this.#requests, this.calls);
     this.limits = new Limits(this.#requests);
     this.jobs = new Jobs(this.#requests, this.calls);
     this.schedules = new Schedules(this.#requests, environment.uuid);
@@ -130,6 +136,20 @@ export class Client {
     const page = { after: after ? addressOf(kind, after) : undefined, count: checkInteger(count, "'count'") };
     const names = await this.#requests.find({ kind: kind.name, index, value, ...page }, wait);
     return names.map(name => name.slice(kind.name.length + 1));
+  }
+
+  /** Returns a page of a list, ordered by its sort key. It wakes no actor, and needs no worker. */
+  list<Rows, Name extends keyof Rows & string>(
+    kind: Kind<unknown, unknown, string, Rows>,
+    options: ListOptions<Name> & { list: Name },
+  ): Promise<ListPage<ListRow<Rows[Name]>>>;
+  /** Returns a page of all actors of a kind, or of those with a value in an index, ordered by their ids. */
+  list<Index extends string>(
+    kind: Kind<unknown, unknown, Index>,
+    options?: Omit<ListOptions<NoInfer<Index>>, 'from' | 'before' | 'descending'>,
+  ): Promise<ListPage<{ id: string }>>;
+  list(kind: Kind, options: ListOptions = {}): Promise<ListPage<{ id: string }>> {
+    return listActors(this.#requests, kind, options);
   }
 
   /** Starts a run, and resolves when that is durable. If the id has a run, `reuse` decides. It needs no worker. */
@@ -194,10 +214,25 @@ export class Client {
   }
 
   /** Counts the runs that `search` would find. */
-  count(workflow: Workflow, options: RunFilter & WaitOptions = {}): Promise<RunCount> {
-    const { filter, others } = splitFilter(workflow, options);
+  count(workflow: Workflow, options?: RunFilter & WaitOptions): Promise<RunCount>;
+  /** Counts the actors that `list` would return. */
+  count<Index extends string, Rows>(
+    kind: Kind<unknown, unknown, Index, Rows>,
+    options?: ListFilter<NoInfer<Index | (keyof Rows & string)>> & WaitOptions,
+  ): Promise<number>;
+  count(kind: Kind, options: RunFilter & ListFilter & WaitOptions = {}): Promise<RunCount | number> {
+    const own = ownKind(kind);
+    if (own instanceof ActorKind || options?.list !== undefined) return countActors(this.#requests, kind, options);
+    const { filter, others } = splitFilter(kind, options);
     const reply = this.#requests.control<RunCount>('runs.count', { filter }, 'query', others);
-    return reply.then(({ count, exact }) => ({ count, exact }));
+    return reply.then(
+      ({ count, exact }) => ({ count, exact }),
+      error => {
+        // Only the node knows whether a kind from `remote` is a workflow.
+        if (own || !(error instanceof PosthornError) || !error.message.includes('is not a workflow')) throw error;
+        return countActors(this.#requests, kind, options);
+      },
+    );
   }
 
   /** Resolves when the client has connected for the first time. Calls need not wait for this. */

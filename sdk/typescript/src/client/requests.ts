@@ -86,7 +86,7 @@ export class Requests {
     return this.calls.make(item, 'idempotent', options) as Promise<void>;
   }
 
-  /** Runs an operation on schedules, limits, searches or jobs. */
+  /** Runs an operation on schedules, limits, searches, jobs or stored states. */
   control<T>(op: string, args: object, nature: Nature, options: WaitOptions = {}): Promise<T> {
     if ('key' in options) throw new TypeError(`'${op}' has no option 'key'`);
     check(options, nature === 'query');

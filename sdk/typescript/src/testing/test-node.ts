@@ -1,8 +1,10 @@
 import { clearedField } from '../actors/state-format.js';
 import { checkInteger, checkNoOthers } from '../arguments.js';
+import { type ActorLine, describeFailures, type ImportOptions, type ImportReport } from '../client/actor-import.js';
 import { Client } from '../client/client.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { handled, PosthornError } from '../errors.js';
+import type { LineSource } from '../json-lines.js';
 import { addressOf, type Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
 import { clientStrictness } from '../warnings.js';
@@ -168,6 +170,20 @@ export class TestNode extends Client {
         return state as State | undefined;
       }),
     );
+  }
+
+  /**
+   * Imports the actors of a file or of lines, and throws if a line is bad.
+   * By default, it replaces existing actors, sends the lines' messages, and fires overdue reminders.
+   */
+  async import(source: string | URL | LineSource<ActorLine>, options: ImportOptions = {}): Promise<ImportReport> {
+    const lines = typeof source === 'string' || source instanceof URL ? { file: source } : source;
+    const report = await this.actors.import(lines, { replace: true, withMessages: true, overdue: 'fire', ...options });
+    if (report.failed.length === 0) return report;
+    const reasons = report.failed.map(
+      ({ line, actor, reason }) => `line ${line}${actor ? ` (${actor})` : ''}: ${reason}`,
+    );
+    throw new PosthornError('invalid', `not all lines were imported:${describeFailures(reasons)}`);
   }
 
   /** Collects what is published from now on. The returned function takes the messages so far. */

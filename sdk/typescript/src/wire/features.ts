@@ -3,7 +3,7 @@ import type { Item, Welcome } from './items.js';
 
 const controls = 'workflow-controls';
 export const deadlines = 'deadlines';
-/** It covers delays, detached children, and the delay of `retry`. */
+/** It covers delays, detached children, the delay of `retry`, lists, and the operations on stored states. */
 export const release05 = 'release-0.5';
 
 /** The features of the protocol that this package names in its `hello`. */
@@ -16,6 +16,18 @@ export function needsControls(call: Item): boolean {
 /** Throws if the node is too old for workflows, schedules, limits and searches. */
 export function checkControls(welcome: Welcome): void {
   checkFeature(welcome, controls);
+}
+
+/** Explains why an older node has refused a manifest. Returns any other error unchanged. */
+export function explainRefusal(error: PosthornError): PosthornError {
+  const isList = /'%[^']*' cannot be the name of an index/.test(error.message);
+  if (!isList && !error.message.includes("'changesTombstones'")) return error;
+  const what = isList ? 'lists need' : "'changesTombstones' needs";
+  return new PosthornError(error.code, `${what} a newer node: upgrade posthornd (${error.message})`);
+}
+
+export function needsRelease05(call: Item): boolean {
+  return call.do === 'control' && (call.op as string).startsWith('actors.');
 }
 
 export function checkFeature(welcome: Welcome, feature: string): void {

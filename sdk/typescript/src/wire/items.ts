@@ -32,6 +32,8 @@ export interface TurnsItem extends TaskItem {
   state?: number;
   version?: number;
   askPrefix: string;
+  /** The state of this `index` task is a candidate from an import. */
+  check?: boolean;
   messages?: MessageFields[];
 }
 

@@ -13,7 +13,7 @@ import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
 import { isStrict } from '../strict.js';
 import { Warnings } from '../warnings.js';
-import { features } from '../wire/features.js';
+import { explainRefusal, features } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
@@ -227,7 +227,7 @@ export class Worker {
 
   #lost(error: PosthornError, isFinal: boolean): void {
     this.#abandonTasks(`the connection was lost: ${error.message}`);
-    if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(error);
+    if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(explainRefusal(error));
   }
 
   #abandonTasks(reason: string): void {

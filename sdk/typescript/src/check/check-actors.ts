@@ -1,0 +1,131 @@
+import { ActorKind } from '../actors/actor-kind.js';
+import { checkNoOthers } from '../arguments.js';
+import type { ActorLine } from '../client/actor-import.js';
+import { lineJson } from '../client/actor-import.js';
+import type { ActorFailure } from '../client/actors.js';
+import type { Client } from '../client/client.js';
+import { PosthornError } from '../errors.js';
+import { type LineSource, numberedLines } from '../json-lines.js';
+import type { Kind } from '../kind.js';
+import { ownKind } from '../own-kind.js';
+import { describeError } from '../source-lines.js';
+import { isStrict, type Strictness } from '../strict.js';
+import { oneLine } from './report.js';
+import { type KindReport, StateReport } from './state-report.js';
+
+/** A client or a test node stands for its stored states. Any other source contains the lines of an export. */
+export type StateSource = Client | LineSource<ActorLine>;
+
+export interface StateCheckOptions {
+  /** Checks the code as a strict service. Default: true if `POSTHORN_STRICT` is 1. */
+  strict?: boolean;
+}
+
+const failuresMax = 1000;
+const ignoredMax = 100;
+
+/**
+ * Runs the migrations, indexes and lists of the actors among `kinds` on stored states, in this process.
+ * It reports failures, and fields that the code would ignore. It changes no actor, and registers no release.
+ *
+ * @example
+ * const report = await checkActors([account], client);
+ * assert.ok(report.passed, report.text);
+ */
+export async function checkActors(
+  kinds: readonly Kind[],
+  source: StateSource,
+  options: StateCheckOptions = {},
+): Promise<StateReport> {
+  const { strict, ...others } = options;
+  checkNoOthers(others, 'checkActors');
+  const own = kinds.map(ownKind).filter(kind => kind instanceof ActorKind);
+  const checker = new Checker(own, { strict: isStrict({ strict }), warn() {} });
+  try {
+    if (own.length === 0) throw new Error('the code has no kind of actors to check');
+    if (typeof source === 'object' && 'actors' in source) for (const kind of own) await checker.addStored(source, kind);
+    else await checker.addLines(source);
+  } catch (error) {
+    checker.report.failure = (error as Error).message;
+  }
+  return checker.report;
+}
+
+class Checker {
+  readonly report = new StateReport();
+  readonly #kinds: Map<string, ActorKind>;
+
+  constructor(
+    kinds: readonly ActorKind[],
+    private readonly host: Strictness,
+  ) {
+    this.#kinds = new Map(kinds.map(kind => [kind.name, kind]));
+  }
+
+  async addStored(client: Client, kind: ActorKind): Promise<void> {
+    const lines = client.actors.export(kind, { stateOnly: true, onFailure: failure => this.#skip(failure) });
+    try {
+      for await (const line of lines) this.#add(line, `an actor of '${kind.name}'`);
+    } catch (error) {
+      if (!(error instanceof PosthornError)) throw error;
+      if (error.code === 'refused' || error.code === 'forbidden') {
+        this.report.refusal ??= error.message;
+        return;
+      }
+      // The cluster does not know a kind that the new code adds.
+      if (error.code !== 'not_found') throw error;
+    }
+    this.#reportOf(kind.name);
+  }
+
+  async addLines(source: LineSource<ActorLine>): Promise<void> {
+    for (const kind of this.#kinds.keys()) this.#reportOf(kind);
+    for await (const line of numberedLines(source, lineJson)) {
+      if ('error' in line) this.#skip({ actor: `line ${line.number}`, reason: line.error });
+      else this.#add(line.text, `line ${line.number}`);
+    }
+  }
+
+  #add(text: string, place: string): void {
+    let line: ActorLine | null;
+    try {
+      line = JSON.parse(text);
+    } catch {
+      return void this.#skip({ actor: place, reason: 'it is not JSON' });
+    }
+    if (typeof line?.actor !== 'string' || !line.actor.includes('/'))
+      return void this.#skip({ actor: place, reason: "the field 'actor' is missing or invalid" });
+    const kind = this.#kinds.get(line.actor.slice(0, line.actor.indexOf('/')));
+    if (!kind) return void this.report.otherCount++;
+    const { actor, state, version = kind.state.version } = line;
+    if (state === undefined) return void this.#skip({ actor, reason: 'it has no state in JSON' });
+    if (!Number.isSafeInteger(version) || version < 0)
+      return void this.#skip({ actor, reason: "the field 'version' is invalid" });
+    this.#check(kind, actor, JSON.stringify(state), version);
+  }
+
+  #check(kind: ActorKind, actor: string, json: string, version: number): void {
+    const report = this.#reportOf(kind.name);
+    report.count++;
+    try {
+      for (const field of kind.check(json, version, { host: this.host, name: actor, origin: kind.definedAt }).ignored) {
+        const known = report.ignored.find(one => one.field === field);
+        if (known) known.count++;
+        else if (report.ignored.length < ignoredMax) report.ignored.push({ field, count: 1, example: actor });
+      }
+    } catch (error) {
+      if (++report.failedCount <= failuresMax) report.failures.push({ actor, reason: oneLine(describeError(error)) });
+    }
+  }
+
+  #skip(failure: ActorFailure): void {
+    if (++this.report.uncheckedCount <= failuresMax) this.report.unchecked.push(failure);
+  }
+
+  #reportOf(kind: string): KindReport {
+    const { kinds } = this.report;
+    if (!kinds.some(one => one.kind === kind))
+      kinds.push({ kind, count: 0, failedCount: 0, failures: [], ignored: [] });
+    return kinds.find(one => one.kind === kind)!;
+  }
+}
