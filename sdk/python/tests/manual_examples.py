@@ -38,6 +38,7 @@ MODULES = {
         "docs/services/python-workflows.md",
     ),
     "quickstart": source_of("docs/start/quickstart-python.md"),
+    "state": source_of("docs/services/python-state.md"),
     "readme": source_of("sdk/python/README.md"),
     # Django has no types.
     **{Path(name).stem: source for name, source in RECIPES.items() if not name.startswith("shop/")},

@@ -79,3 +79,10 @@ def test_the_activity(run_examples, posthorn_node, capsys):
 
     posthorn_node([letter, page.mail]).call(letter, "1")
     assert "a letter for ben" in capsys.readouterr().out
+
+
+def test_the_list_the_edit_and_the_import(run_examples, capsys, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    page = run_examples("state", "Order")
+    assert capsys.readouterr().out == "7 995\n1\n0 created, 1 replaced, 0 skipped, 0 failed\n"
+    assert page.client.state(page.Order, "8").cents == 0

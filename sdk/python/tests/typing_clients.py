@@ -51,3 +51,25 @@ async def with_asyncio(client: posthorn.AsyncClient) -> None:
     assert_type(await client.start(order, "7", sku="lamp"), posthorn.AsyncRun[float])
     assert_type(await client.run(order, "7").update(change, 1), bool)
     await client.send(Stock.add, "lamp")  # type: ignore
+
+
+@posthorn.actor("shelf")
+class Shelf:
+    @posthorn.listing
+    def by_height(self) -> posthorn.ListEntry | None:
+        return posthorn.ListEntry(sort=1)
+
+    @posthorn.listing  # type: ignore[type-var]
+    def by_name(self) -> str:
+        return ""
+
+
+async def stored_state(client: posthorn.Client, aio: posthorn.AsyncClient) -> None:
+    assert_type(client.list(Shelf, Shelf.by_height, sort_from=1), posthorn.ActorPage)
+    assert_type(client.count(Shelf), int)
+    assert_type(await aio.count("shelf", "by_height", sort_before=2), int)
+    assert_type(client.count(order), posthorn.RunCount)
+    assert_type(client.count(workflow="order", where=posthorn.RunFilter()), posthorn.RunCount)
+    assert_type(client.actors.import_(client.actors.export(Shelf), replace=True), posthorn.ImportReport)
+    assert_type(await aio.actors.import_(aio.actors.export(Shelf)), posthorn.ImportReport)
+    client.actors.import_("shelves.jsonl", overdue="keep")  # type: ignore[arg-type]

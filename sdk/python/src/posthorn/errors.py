@@ -128,9 +128,25 @@ class RejectedError(PosthornError):
 
 
 class ConflictError(PosthornError):
-    """The idempotency key was used for another message."""
+    """The idempotency key was used for another message, or a state has changed since its tag was read."""
 
     code = "conflict"
+
+
+class ExportError(PosthornError):
+    """An export lacks some actors.
+
+    Attributes:
+        failed: The reason for each of them, by its name `KIND/ID`.
+    """
+
+    def __init__(self, failed: dict[str, str]) -> None:
+        super().__init__(failed)
+        self.failed = failed
+
+    def __str__(self) -> str:
+        shown = "; ".join(f"{actor}: {reason}" for actor, reason in list(self.failed.items())[:20])
+        return f"the export lacks {len(self.failed)} of its actors: {shown}"
 
 
 class InvalidError(PosthornError):

@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Callable
 from functools import update_wrapper
 from types import FunctionType
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._arguments import check_string
 from .._kind import Handler, Kind, name_of
@@ -12,6 +12,7 @@ from .._wire.items import Item
 from .._worker.task import Task
 from .actor_task import ActorTask
 from .answer import handler_of_ask
+from .lists import LIST_MARK, index_of_list
 from .maps import Map
 from .method import Method
 from .state_format import StateFormat, members_of
@@ -19,6 +20,17 @@ from .state_format import StateFormat, members_of
 # The decorators of methods set these attributes.
 ROLE = "__posthorn_role__"
 SUBSCRIPTIONS = "__posthorn_subscriptions__"
+
+_IGNORED_FIELDS_MAX = 20
+_INDEX_VALUE_SIZE_MAX = 200
+
+
+class CheckedState(NamedTuple):
+    """A state as a turn would store it, with the paths of the fields that the code would never read."""
+
+    body: bytes
+    indexes: dict[str, str | None]
+    ignored: list[str]
 
 
 class ActorKind(Kind):
@@ -92,16 +104,28 @@ class ActorKind(Kind):
                     values[name] = check_string(value, f"the value of the index '{name}'")
         return values
 
+    def check(self, body: bytes, version: int) -> CheckedState:
+        """Runs all code of the kind on a state, except for its handlers."""
+        state, ignored = self.state.examine(body, version)
+        body = self.state.dump(state)
+        indexes = self.index_values(body)
+        for name, value in indexes.items():
+            if value is not None and not name.startswith(LIST_MARK):
+                check_string(value, f"the value of the index '{name}'", _INDEX_VALUE_SIZE_MAX)
+        return CheckedState(body, indexes, ignored[:_IGNORED_FIELDS_MAX])
+
     def _add(self, cls: type, name: str, function: Any) -> None:
         method = Method(function, cls, getattr(function, ROLE, "message"))
-        if any(name in names for names in (self.messages, self.queries, self.replies, self.indexes)):
+        tables = self.messages, self.queries, self.replies, self.indexes
+        if any(name in names for names in tables) or LIST_MARK + name in self.indexes:
             raise TypeError(f"the kind '{self.name}' has two methods named '{name}'")
         if hasattr(function, SUBSCRIPTIONS) and method.role != "message":
             raise TypeError(f"the {method.role} '{name}' cannot have a subscription")
-        if method.role == "index":
+        if method.role in ("index", "list"):
             if method.awaits or method.signature.parameters:
-                raise TypeError(f"the index '{name}' must be a 'def' method without parameters")
-            self.indexes[name] = function
+                raise TypeError(f"the {method.role} '{name}' must be a 'def' method without parameters")
+            is_list = method.role == "list"
+            self.indexes[LIST_MARK + name if is_list else name] = index_of_list(name, function) if is_list else function
         elif method.role == "reply":
             self.replies[name] = method
         else:

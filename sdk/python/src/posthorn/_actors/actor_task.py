@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from .._hooks import Hooked, HookInfo
 from .._reasons import reason_of
 from .._scope import running
+from .._source_lines import describe_error
 from .._wire.items import Bodies, Item, body_at
 from .._worker.failed_attempts import failed_attempt
 from .._worker.task import Task
@@ -48,7 +49,7 @@ class ActorTask:
         task = self._task
         try:
             if task.item["do"] == "index":
-                await task.in_thread(self._refresh)
+                await task.in_thread(self._check if task.item.get("check") else self._refresh)
             elif task.item["do"] not in ("turns", "query"):
                 raise LookupError(f"an actor cannot run a task '{task.item['do']}'")
             while method := self._next_method():
@@ -121,6 +122,27 @@ class ActorTask:
             body = format.dump(format.parse(body, self._version))
         bodies = Bodies(self._task.body_max)
         fields = {"verdict": "done", "b": bodies.all, **self._store(body, bodies)}
+        self._task.host.threads.post(self._send, *self._advance(fields, True))
+
+    def _check(self) -> None:
+        """The state is a candidate from an import. The importer gets the reason of a failure, so it is not logged."""
+        bodies = Bodies(self._task.body_max)
+        fields: Item
+        try:
+            checked = self._kind.check(self._state or b"{}", self._version)
+            fields = {
+                "verdict": "done",
+                "checked": True,
+                "state": bodies.add(checked.body, "the state"),
+                "version": self._kind.state.version,
+                "indexes": checked.indexes,
+                "ignored": checked.ignored or None,
+                "b": bodies.all,
+            }
+        except Reject as error:
+            fields = {"verdict": "rejected", "reason": reason_of(error)}
+        except Exception as error:
+            fields = {"verdict": "failed", "reason": reason_of(error, describe_error(error))}
         self._task.host.threads.post(self._send, *self._advance(fields, True))
 
     def _open(self, method: Method) -> Recorder:

@@ -8,11 +8,13 @@ from .._arguments import check_string
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
 from .actor_kind import ROLE, SUBSCRIPTIONS, ActorKind
+from .lists import ListEntry
 from .state_format import Migration, StateFormat
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 IndexFunction = TypeVar("IndexFunction", bound=Callable[[Any], str | None])
+ListFunction = TypeVar("ListFunction", bound=Callable[[Any], ListEntry | None])
 
 
 class ActorOptions(KindOptions, total=False):
@@ -26,6 +28,7 @@ class ActorOptions(KindOptions, total=False):
         forget_after: An actor is erased after this long without a turn. Default: never.
         stash_max: The most messages that one actor may stash. Default: 1,000.
         changes: The exchange or queue that gets each new state.
+        changes_tombstones: A forgotten actor sends an empty body to `changes`, which is a tombstone in a Kafka topic.
     """
 
     attempts: int
@@ -35,6 +38,7 @@ class ActorOptions(KindOptions, total=False):
     forget_after: Duration
     stash_max: int
     changes: str
+    changes_tombstones: bool
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(dataclasses.field,))
@@ -66,6 +70,11 @@ def actor(
                 return self.count
     """
     checked = manifest_options(check_string(name, 'the name in @posthorn.actor("name")'), options, ActorOptions)
+    # A release that does not use the option must not depend on a node that knows it.
+    if checked.get("changesTombstones") is False:
+        del checked["changesTombstones"]
+    if "changesTombstones" in checked and not checked.get("changes"):
+        raise TypeError(f"the option 'changes_tombstones' of the kind '{name}' needs the option 'changes'")
 
     def define(cls: type[T]) -> type[T]:
         ActorKind(name, cls, StateFormat(cls, version, migrations or {}), checked)
@@ -93,6 +102,17 @@ def query(method: F, /) -> F:
 def index(method: IndexFunction, /) -> IndexFunction:
     """Marks a method by whose result a client can `find` actors. With `None`, the actor is not in the index."""
     return _with_role(method, "index")
+
+
+def listing(method: ListFunction, /) -> ListFunction:
+    """Marks a method that places the actor in a sorted list, which a client can `list`. With `None`, it is left out.
+
+    Example:
+        @posthorn.listing
+        def of_customer(self) -> posthorn.ListEntry:
+            return posthorn.ListEntry(value=self.customer, sort=self.placed_at, row={"cents": self.cents})
+    """
+    return _with_role(method, "list")
 
 
 def on_reply(method: F, /) -> F:
@@ -128,6 +148,7 @@ def subscribe(exchange: str | None = None, pattern: str | None = None, *, topic:
 
 def _with_role(method: F, role: str) -> F:
     if hasattr(method, ROLE):
-        raise TypeError(f"{method.__qualname__}() can have only one of the decorators query, index and on_reply")
+        decorators = "query, index, listing and on_reply"
+        raise TypeError(f"{method.__qualname__}() can have only one of the decorators {decorators}")
     setattr(method, ROLE, role)
     return method

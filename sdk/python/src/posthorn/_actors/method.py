@@ -12,7 +12,7 @@ from .answer import Answer, answer_of
 
 
 class Method:
-    """`role` is `message`, `query`, `reply` or `index`."""
+    """`role` is `message`, `query`, `reply`, `index` or `list`."""
 
     def __init__(self, function: Callable[..., Any], owner: type, role: str) -> None:
         self.function = function

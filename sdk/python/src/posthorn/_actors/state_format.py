@@ -41,14 +41,13 @@ class StateFormat:
             return self._codec.from_json({}, "state")
         if version is None or version == self.version:
             return self._codec.decode(body, "state")
-        if version > self.version:
-            raise ValueError(f"the state has version {version}, but the code has only {self.version}")
-        data = ANY.decode(body, "state")
-        for target in range(version + 1, self.version + 1):
-            if target not in self._migrations:
-                raise LookupError(f"the state has version {version}: add a migration to version {target}")
-            data = codec_of(dict).with_defaults(self._migrations[target](data), f"result of the migration to {target}")
-        return self._codec.from_json(data, "state")
+        return self._codec.from_json(self._migrated(body, version), "state")
+
+    def examine(self, body: bytes, version: int) -> tuple[Any, list[str]]:
+        """Is like `parse`, but also returns the paths of the fields that the class does not declare."""
+        data = self._migrated(body, version)
+        state = self.parse(body) if version == self.version else self._codec.from_json(data, "state")
+        return state, [path.removeprefix(".") for path in dict.fromkeys(self._codec.converter.ignored(data))]
 
     def dump(self, state: object, handler: object = None) -> bytes:
         """A warning about the state names the line of the handler."""
@@ -63,6 +62,16 @@ class StateFormat:
         for base, name, value in _class_attributes(self._class):
             if name not in self._attributes and is_mutable(value):
                 current_strictness().refuse(with_line(_shared_by_all(base, name), line_of_function(base)), TypeError)
+
+    def _migrated(self, body: bytes, version: int) -> Any:
+        if version > self.version:
+            raise ValueError(f"the state has version {version}, but the code has only {self.version}")
+        data = ANY.decode(body, "state")
+        for target in range(version + 1, self.version + 1):
+            if target not in self._migrations:
+                raise LookupError(f"the state has version {version}: add a migration to version {target}")
+            data = codec_of(dict).with_defaults(self._migrations[target](data), f"result of the migration to {target}")
+        return data
 
 
 def members_of(cls: type) -> dict[str, Any]:

@@ -1,25 +1,45 @@
-"""Under the command `check`, the start of a worker checks its workflows instead, and ends the process."""
+"""Under the command `check`, the start of a worker checks its kinds instead, and ends the process."""
 
 import asyncio
 import json
 import os
 import sys
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from .._client.client import Client
+from .._kind import kind_of
 from .._wire.settings import ConnectionOptions
+from .._workflows.workflow import Workflow
 from ..errors import PosthornError
+from .actors_report import ActorsReport
+from .check_actors import actors_among, check_actors
 from .check_runs import check_runs
 from .report import DeployReport
 
 CHECK_VARIABLE = "POSTHORN_CHECK"
-"""This variable contains a JSON object with the `file` or the `url` to check."""
+"""This variable contains a JSON object with the `url` to check, or the `file` of runs and that of `states`."""
 
 # These exit codes are unusual, so that a program that ends by itself does not seem to have passed.
 PASSED = 90
 FAILED = 91
 
-_checks: list[asyncio.Task[DeployReport]] = []
+_checks: list[asyncio.Task[bool]] = []
+
+
+class _Outcome(NamedTuple):
+    """A part that was not checked is None."""
+
+    runs: DeployReport | None
+    states: ActorsReport | None
+    note: str | None = None
+
+    @property
+    def passed(self) -> bool:
+        """A node that refuses the export does not fail the check."""
+        runs, states, _ = self
+        are_states_right = states is None or states.passed or (states.is_refused and not states.has_findings)
+        return are_states_right and (runs is None or runs.passed)
 
 
 async def check_instead_of_serving(
@@ -27,23 +47,45 @@ async def check_instead_of_serving(
 ) -> None:
     """Never returns. The process ends when all workers that have started together are checked."""
 
-    async def check() -> DeployReport:
-        report = await asyncio.to_thread(_report_for, kinds, connection, strict)
-        print(f"service {service}\n{report}", flush=True)
-        return report
+    async def check() -> bool:
+        outcome = await asyncio.to_thread(_check, list(kinds), connection, strict)
+        print(f"service {service}", *(report for report in outcome if report is not None), sep="\n", flush=True)
+        return outcome.passed
 
     _checks.append(asyncio.create_task(check()))
-    reports = [await one for one in _checks]
+    passes = [await one for one in _checks]
     # The program could catch `SystemExit`, and its other threads would keep it alive.
-    os._exit(PASSED if all(reports) else FAILED)
+    os._exit(PASSED if all(passes) else FAILED)
 
 
-def _report_for(kinds: Iterable[object], connection: ConnectionOptions, strict: bool) -> DeployReport:
+def _check(kinds: list[object], connection: ConnectionOptions, strict: bool) -> _Outcome:
     request = json.loads(os.environ[CHECK_VARIABLE])
-    if (file := request.get("file")) is not None:
-        return check_runs(kinds, sys.stdin if file == "-" else file, strict=strict)
+    actors = [] if request.get("skipsStates") else list(actors_among(kinds).values())
+    runs, states = request.get("file"), request.get("states")
+    if (runs, states) != (None, None):
+        return _check_files(kinds, runs, states, strict)
     try:
         with Client(**connection) if request.get("url") is None else Client(url=request["url"]) as client:
-            return check_runs(kinds, client, strict=strict)
+            of_states = check_actors(actors, client, strict=strict) if actors else None
+            # Without a workflow, the check of runs fails. That is right only if nothing else was checked.
+            checks_runs = _has_workflow(kinds) or of_states is None or of_states.is_refused
+            return _Outcome(check_runs(kinds, client, strict=strict) if checks_runs else None, of_states)
     except (PosthornError, ValueError) as error:
-        return DeployReport(failure=str(error))
+        return _Outcome(DeployReport(failure=str(error)), None)
+
+
+def _check_files(kinds: list[object], runs: str | None, states: str | None, strict: bool) -> _Outcome:
+    note = None
+    if runs is None and _has_workflow(kinds):
+        note = "runs were not checked: add --runs"
+    elif states is None and actors_among(kinds):
+        note = "states were not checked: add --states"
+    return _Outcome(
+        None if runs is None else check_runs(kinds, sys.stdin if runs == "-" else runs, strict=strict),
+        None if states is None else check_actors(kinds, sys.stdin.buffer if states == "-" else states, strict=strict),
+        note,
+    )
+
+
+def _has_workflow(kinds: list[object]) -> bool:
+    return any(isinstance(kind_of(kind), Workflow) for kind in kinds)

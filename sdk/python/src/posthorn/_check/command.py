@@ -9,7 +9,10 @@ from collections.abc import Sequence
 
 from .checked_program import CHECK_VARIABLE, FAILED, PASSED
 
-SUMMARY = "List the runs that a deploy of this code would stop. It is strict if the service is. No step runs."
+SUMMARY = (
+    "List the runs that a deploy of this code would stop, and the stored states that it would misread. "
+    "It is strict if the service is. No step and no handler runs."
+)
 
 
 def main(words: Sequence[str]) -> int:
@@ -18,14 +21,20 @@ def main(words: Sequence[str]) -> int:
         "file", nargs="?", default="app.py", metavar="FILE", help="the program that calls serve() (app.py)"
     )
     parser.add_argument("-m", action="store_true", help="FILE is the name of a module")
-    source = parser.add_mutually_exclusive_group()
-    source.add_argument("--url", help="check the open runs of this node, not the program's")
-    source.add_argument("--runs", metavar="EXPORT", help="check a file of `workflows export`, or - for stdin")
+    parser.add_argument("--url", help="check the open runs and the states of this node, not the program's")
+    parser.add_argument("--runs", metavar="EXPORT", help="check a file of `workflows export`, or - for stdin")
+    parser.add_argument("--states", metavar="EXPORT", help="check a file of `actors export`, or - for stdin")
+    parser.add_argument("--no-states", action="store_true", help="check only the runs")
     given = parser.parse_args(words)
+    if given.url is not None and (given.runs, given.states) != (None, None):
+        parser.error("--url is not allowed with --runs or --states")
+    if given.states is not None and (given.no_states or given.runs == given.states == "-"):
+        parser.error("--states is not allowed with --no-states, and only one export can come from stdin")
     if not given.m and not os.path.isfile(given.file):
         parser.error(f"there is no file '{given.file}': name your program")
 
-    environment = {**os.environ, CHECK_VARIABLE: json.dumps({"file": given.runs, "url": given.url})}
+    request = {"file": given.runs, "states": given.states, "skipsStates": given.no_states, "url": given.url}
+    environment = {**os.environ, CHECK_VARIABLE: json.dumps(request)}
     code = subprocess.call([sys.executable, "-m" if given.m else "--", given.file], env=environment)
     if code not in (PASSED, FAILED):
         how = "without a call of serve()" if code == 0 else "before the check was complete"

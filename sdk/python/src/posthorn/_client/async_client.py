@@ -4,6 +4,7 @@ import copy
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
+from .._actors.lists import SortKey
 from .._arguments import check_integer, check_string
 from .._codec import ANY
 from .._kind import Message, message_json, name_of, publication
@@ -13,12 +14,14 @@ from .calls import Call
 from .channel import Channel, LoopChannel
 from .jobs import AsyncJobs
 from .limits import AsyncLimits
+from .lists import ActorPage, AnyList, range_fields
 from .options import CallOptions, ClientOptions, ClientSettings
 from .records import record
 from .requests import Requests
 from .run import AsyncRun
 from .schedules import AsyncSchedules
 from .search import ALL_RUNS, RunCount, RunFilter, RunPage, filter_fields
+from .stored_actors import AsyncActors
 from .targets import (
     AnyWorkflow,
     Target,
@@ -63,6 +66,11 @@ class AsyncClient:
         other = copy.copy(self)
         other._requests = self._requests.with_options(**options)
         return other
+
+    @property
+    def actors(self) -> AsyncActors:
+        """Reads, edits, exports, imports and migrates stored states."""
+        return AsyncActors(self._requests)
 
     @property
     def jobs(self) -> AsyncJobs:
@@ -202,6 +210,29 @@ class AsyncClient:
             item["after"] = address_of(kind, after)
         return [name.partition("/")[2] for name in (await self._requests.make(item, "query"))["names"]]
 
+    async def list(
+        self,
+        kind: type | str,
+        list: AnyList | None = None,
+        value: str | None = None,
+        *,
+        sort_from: SortKey | None = None,
+        sort_before: SortKey | None = None,
+        descending: bool = False,
+        count: int = 100,
+        after: str | None = None,
+    ) -> ActorPage:
+        """Returns a page of the actors with a value in a list or an index, or of all actors by id. It wakes no actor.
+
+        The range includes `sort_from`, and excludes `sort_before`.
+
+        Example:
+            page = client.list(Order, Order.of_customer, "anna", descending=True, count=20)
+        """
+        fields = range_fields(kind, list, value, sort_from, sort_before)
+        fields |= {"descending": descending or None, "count": check_integer(count, "'count'"), "after": after}
+        return record(ActorPage, await self._requests.stored_state("list", "query", **fields))
+
     async def search(
         self, workflow: AnyWorkflow, where: RunFilter = ALL_RUNS, *, count: int = 100, after: str | None = None
     ) -> RunPage:
@@ -210,8 +241,37 @@ class AsyncClient:
         page = await self._requests.control("runs.search", "query", filter=fields, count=count, after=after)
         return record(RunPage, page)
 
-    async def count(self, workflow: AnyWorkflow, where: RunFilter = ALL_RUNS) -> RunCount:
-        """Counts the runs that `search` would find."""
+    @overload
+    async def count(self, workflow: AnyWorkflow, where: RunFilter = ALL_RUNS) -> RunCount: ...
+    @overload
+    async def count(self, kind: type, /) -> int: ...
+    @overload
+    async def count(
+        self,
+        kind: type | str,
+        list: AnyList,
+        value: str | None = None,
+        /,
+        *,
+        sort_from: SortKey | None = None,
+        sort_before: SortKey | None = None,
+    ) -> int: ...
+    async def count(
+        self,
+        workflow: Any,
+        where: Any = ALL_RUNS,
+        value: str | None = None,
+        *,
+        sort_from: SortKey | None = None,
+        sort_before: SortKey | None = None,
+    ) -> RunCount | int:
+        """Counts the runs that `search` would find, or the actors that `list` would. A name alone means a workflow."""
+        has_list = isinstance(where, str) or callable(where)
+        if isinstance(workflow, type) or (isinstance(workflow, str) and has_list):
+            actors = range_fields(workflow, None if where is ALL_RUNS else where, value, sort_from, sort_before)
+            return int((await self._requests.stored_state("count", "query", **actors))["count"])
+        if (value, sort_from, sort_before) != (None, None, None):
+            raise TypeError("a value or a range needs a list")
         fields = filter_fields(workflow, where)
         return record(RunCount, await self._requests.control("runs.count", "query", filter=fields))
 

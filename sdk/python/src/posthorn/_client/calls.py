@@ -229,7 +229,8 @@ def _dropped_error(call: Call) -> PosthornError:
 def _check_features(call: Call, welcome: Item) -> None:
     item = call.item
     needs_controls = item["do"] == "control" or item.get("type") in ("posthorn.start", "posthorn.reset")
-    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, call.is_delayed)
+    needs_0_5 = call.is_delayed or (needs_controls and item.get("op", "").startswith("actors."))
+    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, needs_0_5)
     for feature, is_needed in needs:
         if is_needed and feature not in welcome.get("features", ()):
             raise RefusedError(lacks_feature(feature))

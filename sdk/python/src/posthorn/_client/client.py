@@ -4,15 +4,19 @@ import copy
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
+from .._actors.lists import SortKey
 from .._workflows.messages import Signal, Update
 from .._workflows.workflow import Workflow
 from .async_client import AsyncClient, ChannelClient
 from .blocking import Blocking, blocking, complete
 from .jobs import Jobs
 from .limits import Limits
+from .lists import AnyList
 from .options import CallOptions, ClientOptions, ClientSettings
 from .run import Run
 from .schedules import Schedules
+from .search import ALL_RUNS, RunCount, RunFilter
+from .stored_actors import Actors
 from .targets import (
     AnyWorkflow,
 )
@@ -49,6 +53,11 @@ class Client(Blocking[AsyncClient]):
         other = copy.copy(self)
         other._twin = self._twin.with_options(**options)
         return other
+
+    @property
+    def actors(self) -> Actors:
+        """Reads, edits, exports, imports and migrates stored states."""
+        return Actors(self._twin.actors)
 
     @property
     def jobs(self) -> Jobs:
@@ -144,9 +153,28 @@ class Client(Blocking[AsyncClient]):
         """Returns the handle of a run that was started earlier."""
         return Run(self._twin.run(workflow, id))
 
+    @overload
+    def count(self, workflow: AnyWorkflow, where: RunFilter = ALL_RUNS) -> RunCount: ...
+    @overload
+    def count(self, kind: type, /) -> int: ...
+    @overload
+    def count(
+        self,
+        kind: type | str,
+        list: AnyList,
+        value: str | None = None,
+        /,
+        *,
+        sort_from: SortKey | None = None,
+        sort_before: SortKey | None = None,
+    ) -> int: ...
+    def count(self, *args: Any, **kwargs: Any) -> Any:
+        """Counts the runs that `search` would find, or the actors that `list` would. A name alone means a workflow."""
+        return complete(self._twin.count(*args, **kwargs))
+
     publish = blocking(AsyncClient.publish)
     find = blocking(AsyncClient.find)
+    list = blocking(AsyncClient.list)
     search = blocking(AsyncClient.search)
-    count = blocking(AsyncClient.count)
     connect = blocking(AsyncClient.connect)
     close = blocking(AsyncClient.close)

@@ -79,6 +79,10 @@ class Requests:
         """Runs an operation on schedules, limits, searches or jobs."""
         return json_of(await self.make({"do": "control", "op": op, "body": 0, "b": [object_of(arguments)]}, nature))
 
+    async def stored_state(self, op: str, nature: Nature, /, **arguments: object) -> Any:
+        """Runs an operation on the lists or the states of actors."""
+        return await self.control(f"actors.{op}", nature, **arguments)
+
     async def all_pages(self, subject: str) -> list[Any]:
         entries, after = [], ""
         while after is not None:

@@ -32,6 +32,10 @@ def _convert_items(functions: Iterable[Callable[[Any], Any]], items: Iterable[An
     return converted
 
 
+def _ignored_in_items(converters: Iterable[Converter], items: Iterable[Any]) -> Iterable[str]:
+    return (f"[]{path}" for one, item in zip(converters, items, strict=False) for path in one.ignored(item))
+
+
 def _lose_class(value: object, base: type) -> None:
     lose(f"{type(value).__name__} would come back as {base.__name__}: convert it, or change the hint")
 
@@ -82,6 +86,9 @@ class Array(Converter):
         except TypeError as error:
             raise Mismatch(str(error)) from None
 
+    def ignored(self, data: Any) -> Iterable[str]:
+        return _ignored_in_items(repeat(self._item), data)
+
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"type": "array", "items": writer.of(self._item)}
 
@@ -101,6 +108,9 @@ class FixedArray(Converter):
 
     def decode(self, data: Any) -> Any:
         return tuple(_convert_items((item.decode for item in self._items), self._checked(data)))
+
+    def ignored(self, data: Any) -> Iterable[str]:
+        return _ignored_in_items(self._items, data)
 
     def schema(self, writer: SchemaWriter) -> Schema:
         items = [writer.of(item) for item in self._items]
@@ -130,6 +140,9 @@ class Dictionary(Converter):
 
     def decode(self, data: Any) -> Any:
         return self.exact(self._convert(data, self._decode_key, self._value.decode))
+
+    def ignored(self, data: Any) -> Iterable[str]:
+        return _ignored_in_items(repeat(self._value), data.values())
 
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"type": "object", "additionalProperties": writer.of(self._value)}

@@ -1,7 +1,7 @@
 """The compiled form of a type hint."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Iterable
 from types import NoneType
 from typing import Any, TypeAlias
 
@@ -59,6 +59,10 @@ class Converter(ABC):
     @abstractmethod
     def schema(self, writer: "SchemaWriter") -> Schema: ...
 
+    def ignored(self, data: Any) -> Iterable[str]:
+        """Returns the paths of the fields that no hint declares, such as `.lines[].note`. The data must be valid."""
+        return ()
+
     def accepts(self, data: Any) -> bool:
         try:
             self.decode(data)
@@ -80,6 +84,9 @@ class Reference(Converter):
 
     def decode(self, data: Any) -> Any:
         return self.target.decode(data)
+
+    def ignored(self, data: Any) -> Iterable[str]:
+        return self.target.ignored(data)
 
     def schema(self, writer: "SchemaWriter") -> Schema:
         return writer.of(self.target)

@@ -1,7 +1,7 @@
 """Leaves Pydantic's types to Pydantic 2. It is imported only when a hint needs it."""
 
 import importlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
@@ -15,6 +15,7 @@ from .hints import JsonName, field_hint, json_name
 from .losses import is_checking, tolerating
 from .parts import all_parts, is_model, parts_of
 from .pydantic_comparison import Comparison
+from .pydantic_ignored import ignored_by_pydantic
 from .scalars import check_zone
 from .text import dump_json, literal_of, literals
 from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
@@ -77,6 +78,9 @@ class PydanticType(Converter):
             if decimals and (exact := _with_exact_numbers(data, decimals)) != data:
                 return self._validate(exact)
         return value
+
+    def ignored(self, data: Any) -> Iterable[str]:
+        return ignored_by_pydantic(self.decode(data), data)
 
     def schema(self, writer: SchemaWriter) -> Schema:
         try:

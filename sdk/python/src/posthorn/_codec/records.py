@@ -58,6 +58,12 @@ class Record(Converter):
         required = [field.key for field in self.fields if field.is_required]
         return {**schema, "required": required} if required else schema
 
+    def ignored(self, data: Any) -> Iterable[str]:
+        yield from (f".{key}" for key in data if key not in self._keys)
+        for _, key, converter, _ in self.fields:
+            if key in data and not converter.is_scalar:
+                yield from (f".{key}{path}" for path in converter.ignored(data[key]))
+
     def distance(self, data: dict[str, Any]) -> tuple[int, int, int]:
         """Counts the wrong, unknown and absent fields. It looks at one level, so nested unions take linear time."""
         wrong = sum(

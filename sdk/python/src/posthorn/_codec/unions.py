@@ -24,6 +24,9 @@ class Nullable(Converter):
     def decode(self, data: Any) -> Any:
         return None if data is None else self._inner.decode(data)
 
+    def ignored(self, data: Any) -> Iterable[str]:
+        return () if data is None else self._inner.ignored(data)
+
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"anyOf": [writer.of(self._inner), {"type": "null"}]}
 
@@ -59,6 +62,9 @@ class OneOf(Converter):
 
     def decode(self, data: Any) -> Any:
         return self._first(self._readers(data), data, lambda member: member.decode(data))[1]
+
+    def ignored(self, data: Any) -> Iterable[str]:
+        return self._first(self._readers(data), data, lambda member: member.decode(data))[0].ignored(data)
 
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"anyOf": [writer.of(member) for member in self._members]}

@@ -15,7 +15,7 @@ DEADLINES = "deadlines"
 ACTIVITIES = "activities"
 WARNINGS = "warnings"
 RELEASE_0_5 = "release-0.5"
-"""Covers delays, detached children and `retryAfter`."""
+"""Covers delays, detached children, `retryAfter`, lists and the operations on stored state."""
 FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import decimal
+import re
 from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from functools import partial
@@ -15,7 +16,7 @@ from .._source_lines import describe_error
 from .._strict import Strictness, WarningLog, strictness
 from .._wire.items import FEATURES, WARNINGS, Item
 from .._wire.transport import Transport
-from ..errors import ClosedError, PosthornError
+from ..errors import ClosedError, PosthornError, RefusedError
 from .forgotten_work import watch_forgotten_work
 from .hang_policy import HangPolicy
 from .kept_results import KeptResults
@@ -25,6 +26,9 @@ from .task import Task, logger
 from .threads import Threads
 
 T = TypeVar("T")
+
+# A node without lists sees an index with an invalid name.
+_REFUSED_LIST = re.compile(r"'%([^']+)' cannot be the name of an index")
 
 
 class Dispatcher:
@@ -125,7 +129,7 @@ class Dispatcher:
     def lost(self, error: PosthornError, is_final: bool) -> None:
         self.abandon(f"the connection was lost: {error}")
         if is_final and self._closing is None:
-            self._error = error
+            self._error = _explained(error)
             self.begin_closing()
 
     def _on_welcome(self, welcome: Item) -> None:
@@ -253,6 +257,11 @@ class _Session:
         for task in list(self.tasks.values()):
             task.abort(reason)
             self.ended(task)
+
+
+def _explained(error: PosthornError) -> PosthornError:
+    found = _REFUSED_LIST.search(str(error))
+    return RefusedError(f"the list '{found[1]}' needs a newer node: upgrade posthornd") if found else error
 
 
 def _fail(task: Task, error: Exception) -> None:

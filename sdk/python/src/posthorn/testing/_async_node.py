@@ -4,16 +4,18 @@ import itertools
 from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, Unpack
 
 from .._actors.actor_kind import ActorKind
+from .._client.actor_import import ImportOptions, ImportReport
+from .._client.actor_lines import LineSource
 from .._client.async_client import ChannelClient
 from .._client.requests import json_of
 from .._client.targets import kind_name
 from .._duration import Duration, milliseconds
 from .._kind import kind_of
 from .._wire.items import Item, body_at
-from ..errors import NotFoundError
+from ..errors import InvalidError, NotFoundError
 from ._channel import SimulatedChannel
 from ._network import Problem
 
@@ -106,6 +108,17 @@ class AsyncTestNode(ChannelClient):
     async def stored_state(self, actor: str) -> Any:
         """Returns the committed state of the actor `KIND/ID` as plain JSON, or None if it has none."""
         return json_of(await self._inspect("state", actor=actor))
+
+    async def import_(self, lines: LineSource, **options: Unpack[ImportOptions]) -> ImportReport:
+        """Creates or replaces the actors of an export, and sends them its messages. Overdue reminders fire.
+
+        Raises `InvalidError` if a line is bad. The other lines are then imported.
+        """
+        defaults: ImportOptions = {"replace": True, "with_messages": True, "overdue": "fire"}
+        report = await self.actors.import_(lines, **(defaults | options))
+        if not report:
+            raise InvalidError(str(report))
+        return report
 
     async def listen(self, exchange: str, pattern: str = "#") -> str:
         """Collects what is published from now on in a new queue, and returns its name for `take`."""

@@ -90,6 +90,7 @@ class TestNode(Client):
     deploy = blocking(AsyncTestNode.deploy)
     state = blocking(AsyncTestNode.state)
     stored_state = blocking(AsyncTestNode.stored_state)
+    import_ = blocking(AsyncTestNode.import_)
     listen = blocking(AsyncTestNode.listen)
     take = blocking(AsyncTestNode.take)
     dead_letters = blocking(AsyncTestNode.dead_letters)

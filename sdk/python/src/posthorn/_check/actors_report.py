@@ -1,0 +1,83 @@
+"""The outcome of a check of stored states."""
+
+from dataclasses import dataclass, field
+
+from .report import one_line
+
+_SHOWN_MAX = 20
+
+
+@dataclass
+class IgnoredField:
+    """A field that `count` states have, but that the code would never read. `example` is an actor's name."""
+
+    count: int
+    example: str
+
+
+@dataclass
+class KindReport:
+    """The outcome for one kind.
+
+    Attributes:
+        count: The number of its actors, with those that fail.
+        failures: The reason for each actor that the code cannot read, by its name `KIND/ID`.
+        ignored: The fields by their paths, in which `[]` stands for any index or key: `lines[].note`.
+    """
+
+    count: int = 0
+    failures: dict[str, str] = field(default_factory=dict)
+    ignored: dict[str, IgnoredField] = field(default_factory=dict)
+
+
+@dataclass
+class ActorsReport:
+    """The outcome of `check_actors`. As a string, it has each kind's first 20 failures, its fields and a summary.
+
+    Attributes:
+        failure: The reason if the check could not be completed.
+        is_refused: The failure is that the node is too old for an export, or does not let the user export.
+        other_count: The lines of a file that belong to other kinds, and so were not checked.
+    """
+
+    kinds: dict[str, KindReport] = field(default_factory=dict)
+    failure: str | None = None
+    is_refused: bool = False
+    other_count: int = 0
+
+    @property
+    def has_findings(self) -> bool:
+        """Is true if a state has failed, or has an ignored field."""
+        return any(kind.failures or kind.ignored for kind in self.kinds.values())
+
+    @property
+    def passed(self) -> bool:
+        """Is true if all states were read, and the code reads all of their fields."""
+        return not self.has_findings and self.failure is None
+
+    def __bool__(self) -> bool:
+        return self.passed
+
+    def __str__(self) -> str:
+        lines = [line for name, kind in self.kinds.items() for line in _lines_of(name, kind)]
+        if self.other_count:
+            lines.append(f"{_states(self.other_count)} of other kinds not checked")
+        if self.failure is not None:
+            lines.append(f"{'states were not checked' if self.is_refused else 'the check has failed'}: {self.failure}")
+        return "\n".join(map(one_line, lines))
+
+
+def _lines_of(name: str, kind: KindReport) -> list[str]:
+    return [
+        *(f"{actor} would fail: {reason}" for actor, reason in list(kind.failures.items())[:_SHOWN_MAX]),
+        *(
+            f"{name}: the code would ignore the field '{path}' in {_states(one.count)}, such as {one.example}: "
+            "declare it, or add a migration that renames or removes it"
+            for path, one in kind.ignored.items()
+        ),
+        f"{name}: {_states(kind.count)} checked, {len(kind.failures)} would fail",
+    ]
+
+
+def _states(count: int) -> str:
+    return f"{count} {'state' if count == 1 else 'states'}"
