@@ -12,20 +12,21 @@ nudge = posthorn.Signal("nudge")
 borrow = posthorn.Update("borrow", None, int)
 
 
-def test_a_condition_has_a_step_only_for_its_timeout(scripted_run):
+def test_a_condition_has_steps_only_for_a_new_handler_and_for_its_timeout(scripted_run):
     async def code(w):
         votes = []
-        w.on_signal(vote, votes.append)
         assert await w.condition(lambda: "at once", timeout=5) is True
+        w.on_signal(vote, votes.append)
         await w.condition(lambda: votes)
         return [await w.condition(lambda: len(votes) > 1, timeout=5), votes]
 
     run = scripted_run(code, strict=True)
-    assert words(run.start()) == ["signal vote"]
+    assert words(run.start()) == ["signal vote", "sleep 0"]
+    assert words(run.end(2)) == []
     assert words(run.end(1, body=7)) == ["signal vote", "sleep 5000"]
-    assert words(run.end(2, body="invalid")) == ["signal vote"]
-    last = run.end(4, body=8)
-    assert (words(last), last["verdict"], last["body"]) == (["signal vote", "withdrawn 3"], "done", [True, [7, 8]])
+    assert words(run.end(3, body="invalid")) == ["signal vote"]
+    last = run.end(5, body=8)
+    assert (words(last), last["verdict"], last["body"]) == (["signal vote", "withdrawn 4"], "done", [True, [7, 8]])
 
 
 def test_one_token_releases_one_waiter_and_the_oldest_first(scripted_run):
@@ -42,8 +43,9 @@ def test_one_token_releases_one_waiter_and_the_oldest_first(scripted_run):
 
     run = scripted_run(code, strict=True)
     run.start()
+    run.end(2)
     assert run.end(1, body=1)["progress"] == [["a", 1]]
-    assert run.end(2, body=2)["progress"] == [["a", 1], ["b", 2]]
+    assert run.end(3, body=2)["progress"] == [["a", 1], ["b", 2]]
 
 
 def test_the_code_of_one_condition_releases_an_older_one(scripted_run):
@@ -63,6 +65,7 @@ def test_the_code_of_one_condition_releases_an_older_one(scripted_run):
 
     run = scripted_run(code, strict=True)
     run.start()
+    run.end(2)
     assert run.end(1)["body"] == ["nudge", "second"]
 
 
@@ -87,8 +90,9 @@ def test_an_exception_of_the_predicate_is_raised_at_the_await(scripted_run):
 
     run = scripted_run(code, strict=True)
     run.start()
+    run.end(2)
     result = run.end(1, body=0)
-    assert (words(result), result["body"]) == (["signal vote", "withdrawn 2"], "caught")
+    assert (words(result), result["body"]) == (["signal vote", "withdrawn 3"], "caught")
 
 
 def test_a_cancelled_condition_withdraws_its_timeout(scripted_run):
@@ -99,7 +103,7 @@ def test_a_cancelled_condition_withdraws_its_timeout(scripted_run):
 
     run = scripted_run(code, strict=True)
     run.start()
-    assert words(run.end(2)) == ["withdrawn 1"]
+    assert words(run.end(1)) == ["withdrawn 2"]
 
 
 def test_a_handler_may_remove_itself_fail_the_run_or_continue_as_new(scripted_run):
@@ -169,6 +173,16 @@ async def forgotten_await(w):
     w.condition(bool, timeout=1)
 
 
+async def condition_as_a_truth_value(w):
+    if w.condition(bool, timeout=1):
+        return "approved"
+    return "refused"
+
+
+async def signal_as_a_truth_value(w):
+    return "refused" if not w.signal(nudge, timeout=1) else "approved"
+
+
 async def endless_condition(w):
     w.on_cancel(print)
     await w.condition(bool)
@@ -187,6 +201,8 @@ async def endless_condition(w):
         (predicate_with_a_step, "the predicate of `w.condition` uses `w`"),
         (async_predicate, "the predicate of `w.condition` cannot wait"),
         (forgotten_await, "drops the result of `w.condition`"),
+        (condition_as_a_truth_value, "as a truth value"),
+        (signal_as_a_truth_value, "as a truth value"),
         (endless_condition, "a condition that nothing can change"),
     ],
 )
@@ -195,6 +211,33 @@ def test_a_mistake_stops_the_run(scripted_run, code, reason):
     if (result := run.start())["verdict"] == "waiting":
         result = run.end(1, body=1)
     assert result["verdict"] == "stopped" and reason in result["reason"] and __file__ in result["reason"]
+
+
+def test_a_wait_as_a_truth_value_does_not_stop_a_run_that_is_not_strict(scripted_run):
+    assert scripted_run(signal_as_a_truth_value, strict=False).start()["body"] == "approved"
+
+
+def test_one_free_seat_goes_to_one_of_the_tasks_that_race_a_condition(scripted_run):
+    async def code(w):
+        free, got = [1], []
+
+        async def take(name):
+            await asyncio.wait([w.condition(lambda: free)])
+            got.append(name)
+            free.clear()
+
+        await asyncio.wait([asyncio.create_task(take(name)) for name in "abc"], return_when=asyncio.FIRST_COMPLETED)
+        return got
+
+    assert scripted_run(code).start()["body"] == ["a"]
+
+
+def test_a_condition_that_has_lost_its_timeout_stops_the_run_with_the_remedy(scripted_run):
+    def run_with(timeout):
+        return scripted_run(lambda w: w.condition(bool, timeout=timeout))
+
+    reason = run_with(None).start(run_with(5).history_after())["reason"]
+    assert "The timeout of a condition is a sleep" in reason and "`w.version`" in reason
 
 
 def test_conditions_work_in_update_handlers_and_in_clean_up_code(posthorn_node):

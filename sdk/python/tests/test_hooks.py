@@ -203,14 +203,61 @@ class Counter:
         return user.set("ben").old_value
 
 
-def test_a_hook_that_fails_after_a_turn_discards_it_but_a_call_keeps_its_reply(posthorn_node):
-    node = posthorn_node([Counter], hooks=[only("turn", broken_exit)])
-    with pytest.raises(posthorn.RejectedError, match="the exporter is down"):
-        node.call(Counter.add, "1")
-    assert node.state(Counter, "1") is None
-    node = posthorn_node([Counter], hooks=[only("call", broken_exit)])
+@pytest.mark.parametrize("work", ["turn", "call"])
+def test_a_hook_that_fails_after_a_turn_or_a_call_changes_nothing(posthorn_node, caplog, work):
+    node = posthorn_node([Counter], hooks=[only(work, broken_exit)])
     node.call(Counter.add, "1")
     assert node.state(Counter, "1").count == 1
+    assert "counter/1: a hook failed after 'add' had succeeded" in caplog.text
+
+
+def test_a_hook_changes_neither_the_input_nor_the_result_of_a_workflow(posthorn_node):
+    @contextmanager
+    def redact(info):
+        if isinstance(info.message, dict):
+            info.message["card"] = "***"
+        yield
+        raise OSError("the exporter is down")
+
+    @posthorn.activity("charge")
+    def charge(card: str) -> str:
+        return card
+
+    @posthorn.workflow("order")
+    async def order(w, card: str) -> str:
+        return await w.activity(charge, card)
+
+    assert posthorn_node([order, charge], hooks=[redact]).call(order, "1", "4242") == "4242"
+
+
+@pytest.mark.parametrize(
+    ("errors", "outcome", "attempts"),
+    [
+        ([posthorn.Retry("busy"), ExceptionGroup("inner", [posthorn.Reject("no", code="card")])], "card", 1),
+        ([posthorn.Retry("busy", code="busy")], "busy", 2),
+        ([posthorn.Reject("no", code="card"), KeyError()], None, 2),
+    ],
+)
+def test_a_task_group_in_a_step_keeps_its_rejection_or_retry(posthorn_node, errors, outcome, attempts):
+    seen = []
+
+    async def fail(error):
+        raise error
+
+    async def charge() -> None:
+        seen.append(1)
+        async with asyncio.TaskGroup() as group:
+            for error in errors:
+                group.create_task(fail(error))
+
+    @posthorn.workflow("order")
+    async def order(w) -> str | None:
+        try:
+            return await w.with_options(attempts=2).step(charge)
+        except posthorn.StepError as failure:
+            return failure.detail and failure.detail.code
+
+    assert (posthorn_node([order]).call(order, "1"), len(seen)) == (outcome, attempts)
 
 
 def test_the_hook_of_a_call_sets_its_traceparent_and_sees_its_rejection(posthorn_node):

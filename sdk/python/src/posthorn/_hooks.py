@@ -11,8 +11,6 @@ from typing import Any, Literal, TypeAlias
 
 HookType: TypeAlias = Literal["turn", "query", "workflow", "step", "activity", "call"]
 
-_HAVE_EFFECTS = ("step", "activity", "call")
-
 _logger = logging.getLogger("posthorn.hooks")
 
 
@@ -91,7 +89,7 @@ class Hooked:
             try:
                 self._entered.pop().__exit__(*_exception_info(error))
             except BaseException as raised:
-                if error is None and self._info.type in _HAVE_EFFECTS and isinstance(raised, Exception):
+                if error is None and isinstance(raised, Exception):
                     _logger.exception("%s: a hook failed after '%s' had succeeded", self._info.actor, self._info.name)
                 else:
                     error = raised

@@ -22,6 +22,7 @@ from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
+from .failures import deliberate_error
 from .heartbeats import Heartbeats
 from .plain_data import Arguments
 
@@ -225,16 +226,20 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
     except Misuse as error:
         task.log(f"the run has stopped: {error}")
         result = {"verdict": "stopped", "reason": str(error), "started": True}
-    except Reject as error:
-        result = {"verdict": "rejected", "reason": reason_of(error, str(error) or "rejected")}
-    except Exception as error:
-        if not task.is_aborted:
-            task.log(f"{what} failed", error)
-        result = failed_attempt(task, error, None if task.is_aborted else call.function)
+    except Exception as raised:
+        result = _result_of_error(task, call, deliberate_error(raised), what)
     finally:
         running.reset(token)
         heartbeats.close()
     return result
+
+
+def _result_of_error(task: Task, call: Call, error: Exception, what: str) -> Item:
+    if isinstance(error, Reject):
+        return {"verdict": "rejected", "reason": reason_of(error, str(error) or "rejected")}
+    if not task.is_aborted:
+        task.log(f"{what} failed", error)
+    return failed_attempt(task, error, None if task.is_aborted else call.function)
 
 
 def _result_of_value(task: Task, call: Call, work: ForgottenWork, value: object, what: str) -> Item:

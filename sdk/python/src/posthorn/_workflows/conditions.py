@@ -26,10 +26,10 @@ class Condition(WorkflowFuture[bool], Step[bool]):
         self._predicate = predicate
         self._variables = copy_context()
         self._timer: asyncio.TimerHandle | None = None
-        if execution.may_record() and not self.release():
+        self._within = within
+        # Other tasks may run before the code has the result, so the predicate is evaluated only when all of them wait.
+        if execution.may_record():
             loop.conditions[id(self)] = self.release
-            if within is not None:
-                self._timer = loop.call_later(within / 1000, self.release, True)
 
     def release(self, is_due: bool = False) -> bool:
         """Evaluates the predicate. Returns true if that has ended the wait."""
@@ -42,6 +42,8 @@ class Condition(WorkflowFuture[bool], Step[bool]):
             if holds or is_due:
                 self._stop_waiting()
                 self.set_result(holds)
+            elif self._within is not None and self._timer is None:
+                self._timer = self._execution.loop.call_later(self._within / 1000, self.release, True)
         return self.done()
 
     def cancel(self, msg: Any = None) -> bool:

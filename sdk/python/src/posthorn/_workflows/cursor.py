@@ -21,6 +21,7 @@ class OpenStep(Protocol):
 class Mismatch(Exception):
     def __init__(self, entry: Entry, code_does: str) -> None:
         super().__init__(f"its history has {entry.in_words()}, where the code {code_does}")
+        self.is_at_sleep = code_does == "has sleep" or (entry.e, entry.kind) == ("started", "sleep")
 
 
 def _is_cancellation(steps: dict[int, OpenStep], entry: Entry) -> bool:

@@ -274,7 +274,7 @@ class Execution:
                     break
         except Mismatch as mismatch:
             self.ending = None
-            self.stop_here(str(mismatch))
+            self.stop_here(self._describe(mismatch))
         finally:
             interrupter.end()
         return False
@@ -324,7 +324,7 @@ class Execution:
                 self._check_new(start)
             return None if self.ending else self.cursor.start(start)
         except (Mismatch, TooLargeError) as error:
-            self.stop_here(str(error))
+            self.stop_here(self._describe(error))
             return None
         finally:
             start.earlier_digests = None
@@ -380,6 +380,7 @@ class Execution:
         self.unawaited.forget()
         self.signal_handlers.clear()
         self.loop.conditions.clear()
+        self.loop.has_new_handler = self.loop.is_catching_up = False
         self.loop.create_task(self._run_code(code))
 
     def finish(self, ending: Ending) -> None:
@@ -440,6 +441,11 @@ class Execution:
             )
         else:
             self.stop_here("its code waits for something that is not a step, and no step is open that could wake it")
+
+    def _describe(self, error: Exception) -> str:
+        if isinstance(error, Mismatch) and error.is_at_sleep and self.loop.conditions:
+            return f"{error}. The timeout of a condition is a sleep: add or remove one only behind `w.version`"
+        return str(error)
 
     def _first_awaited(self) -> str | None:
         starts = (step.start for step in self.cursor.open.values())

@@ -60,6 +60,10 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         """The tasks, futures and steps that have got an exception since the code last waited."""
         self.conditions: dict[int, Callable[[], bool]] = {}
         """Each evaluates a waiting condition, and returns true if that has ended it. The oldest is first."""
+        self.has_new_handler = False
+        """A handler was registered, and may not have got the signals that the run already has."""
+        self.is_catching_up = False
+        """No condition is decided until those signals have arrived."""
         self.last_task_number = 0
         self.numbers = itertools.count(1)
         self._ready: deque[asyncio.Handle] = deque()
@@ -98,8 +102,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
             if execution.ending or execution.hang:
                 return
             if not (self._urgent or self._ready):
-                # The code of one condition runs before the next is evaluated, since it may take what both wait for.
-                if self.conditions and any(release() for release in list(self.conditions.values())):
+                if self.conditions and self._release_condition():
                     continue
                 return
             handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
@@ -109,6 +112,14 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
                     handle._run()
         execution.stop_here("its code keeps running without waiting for a step")
         execution.hang = execution.stop_reason
+
+    def _release_condition(self) -> bool:
+        """The code of one condition runs before the next is evaluated, since it may take what both wait for."""
+        if self.has_new_handler and not self.is_catching_up:
+            self.has_new_handler, self.is_catching_up = False, True
+            # The node ends a sleep of no time after it has delivered the signals that the run already has.
+            self.call_later(0, setattr, self, "is_catching_up", False)
+        return not self.is_catching_up and any(release() for release in list(self.conditions.values()))
 
     def _unwind_tasks(self) -> None:
         while self.tasks:

@@ -30,6 +30,7 @@ class SignalHandler:
             self._check()
         self._start()
         execution.signal_handlers[signal.name] = self
+        execution.loop.has_new_handler = True
 
     def remove(self) -> None:
         """Leaves later signals to `w.signal`, or to another handler."""

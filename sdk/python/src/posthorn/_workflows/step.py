@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from contextvars import Context
 from dataclasses import replace
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 from .._codec import Codec
 from .._reasons import error_from
+from .._source_lines import is_user_file
 from ..errors import DecodeError, Reject, StepError, StepRejectedError, StepTimeoutError
 from .execution import TIMED_KINDS, Execution
 from .history import Entry
@@ -31,6 +33,19 @@ else:
 
 class Step(_Base[T]):
     """The outcome of a step that has started. It is an `asyncio.Future`, and cancelling it withdraws the step."""
+
+    def __bool__(self) -> bool:
+        loop, caller = self.get_loop(), sys._getframe(1)
+        if loop.is_running() and is_user_file(caller.f_code.co_filename):
+            execution: Execution = loop.execution  # type: ignore[attr-defined]
+            if execution.ending is None:
+                execution.refuse(
+                    "its code uses a wait as a truth value, which is always true: "
+                    "add `await`, or compare it with `None`",
+                    f"{caller.f_code.co_filename}:{caller.f_lineno}",
+                    execution.strictness.is_strict if execution.cursor.is_replaying else execution.is_strict,
+                )
+        return True
 
 
 class _End(NamedTuple):
@@ -183,6 +198,10 @@ class Request(Wait):
         self.line = calling_line()
         if not start.detached:
             execution.unawaited.steps[start.step] = self
+
+    def __bool__(self) -> bool:
+        """Correct code tests an optional step, and `Unawaited` finds one that is never awaited."""
+        return True
 
     def result(self) -> Any:
         self.mark_used()
