@@ -11,7 +11,7 @@ export interface HookInfo {
   readonly actor: string;
   /** The name of the message, step or activity. It is `start` for a workflow, and the routing key for a publish. */
   readonly name: string;
-  /** The input. A step has none. */
+  /** A copy of the input, which is made when a hook first reads it. A step has none. */
   readonly message: unknown;
   /** How many attempts have failed before. */
   readonly attempts: number;
@@ -54,6 +54,8 @@ export class Hooks {
 
   /** Settles like `code`, once that and all hooks have ended. */
   around<T>(info: HookInfo, code: () => T): Promise<Awaited<T>> {
+    // A call decodes its message from the bytes that it sends.
+    if (info.type !== 'call') copyMessageOnRead(info);
     return this.#enter(0, info, code) as Promise<Awaited<T>>;
   }
 
@@ -84,5 +86,21 @@ export class Hooks {
     }
     if (!work) throw new Error(`hook ${index + 1} has returned without calling \`next\``);
     return work;
+  }
+}
+
+function copyMessageOnRead(info: HookInfo): void {
+  const { message } = info;
+  if (typeof message !== 'object' || message === null) return;
+  let copy: unknown;
+  Object.defineProperty(info, 'message', { get: () => (copy ??= copyOf(message)) });
+}
+
+function copyOf(message: object): unknown {
+  try {
+    return structuredClone(message);
+  } catch {
+    // A schema may have added functions.
+    return JSON.parse(JSON.stringify(message));
   }
 }

@@ -149,6 +149,42 @@ test('a condition without `await` stops a strict run at its line', async t => {
   assert.match(await problemsOf(node), lineOf('conditions.test.ts', 'forgotten'));
 });
 
+const truthValues: [string, (w: WorkflowContext) => string][] = [
+  [
+    'condition',
+    w => {
+      const isApproved: unknown = w.condition(() => false, { within: '1h' });
+      return isApproved ? 'approved' : 'refused';
+    },
+  ],
+  [
+    'signal',
+    w => {
+      if (!w.signal(go, { within: '1h' })) return 'refused';
+      return 'approved';
+    },
+  ],
+];
+
+for (const [name, code] of truthValues) {
+  test(`a ${name} as a truth value stops a strict run`, async t => {
+    const flow = workflow('flow', async w => code(w));
+    const node = await virtualNode(t, [flow]);
+    await node.start(flow, '1');
+    assert.match(await problemsOf(node), new RegExp(`does not await ${name}.*conditions\\.test\\.ts`, 's'));
+  });
+}
+
+test('one free seat goes to one of three branches', async t => {
+  const flow = workflow('flow', async w => {
+    let free = 1;
+    const take = async () => (await w.condition(() => free > 0, { within: '1s' })) && free--;
+    return Promise.all([take(), take(), take()]);
+  });
+  const node = await virtualNode(t, [flow]);
+  assert.deepEqual(await (await node.start(flow, '1')).result(), [1, false, false]);
+});
+
 test('conditions that release each other without end stop the run', async t => {
   const flow = workflow('flow', async w => {
     let next = 0;
@@ -160,4 +196,18 @@ test('conditions that release each other without end stop the run', async t => {
   const node = await virtualNode(t, [flow], { patience: '2m' });
   await node.start(flow, '1');
   assert.match(await problemsOf(node), /conditions were released 100000 times/);
+});
+
+test('a condition that has lost its timeout stops the run with the remedy', async t => {
+  const flowWith = (within?: number) =>
+    workflow('flow', async w => {
+      w.onSignal(go, ignore);
+      await w.condition(() => false, { within });
+    });
+  const node = await virtualNode(t, [flowWith(60_000)]);
+  const run = await node.start(flowWith(), '1');
+  await node.advance('1s');
+  await node.deploy([flowWith()]);
+  await run.signal(go);
+  assert.match(await problemsOf(node), /The timeout of a condition is a sleep.*`w.version`/);
 });

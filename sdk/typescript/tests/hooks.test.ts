@@ -166,3 +166,19 @@ for (const options of [{}, { checkReplay: false }, { cache: { runs: 0 } }]) {
     );
   });
 }
+
+test('a hook that changes `info.message` does not change the input', async t => {
+  type Card = { card: { number: string } };
+  const seen: string[] = [];
+  const redact: Hook = (info, next) => {
+    (info.message as Card).card.number = '***';
+    if (info.type !== 'call') seen.push((info.message as Card).card.number);
+    return next();
+  };
+  const echo = actor('echo', { state: {}, on: { say: (_, message: Card) => message } });
+  const charge = activity('charge', (_, message: Card) => message);
+  const flow = workflow('flow', async (w, message: Card) => w.activity(charge, await w.call(echo, '1').say(message)));
+  const node = await virtualNode(t, [echo, charge, flow], { hooks: [redact] });
+  assert.deepEqual(await node.call(flow, '1').start({ card: { number: '4242' } }), { card: { number: '4242' } });
+  assert.deepEqual([...new Set(seen)], ['***']);
+});

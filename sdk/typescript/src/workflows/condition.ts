@@ -17,7 +17,8 @@ export class Condition implements Promise<boolean>, Effect {
   constructor(
     execution: Execution,
     readonly predicate: () => unknown,
-    within: number | undefined,
+    /** It is `undefined` once the timeout has started. */
+    private within: number | undefined,
   ) {
     this.#execution = execution;
     if (!execution.mayRecord()) {
@@ -26,12 +27,11 @@ export class Condition implements Promise<boolean>, Effect {
       return;
     }
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
-    if (this.release()) return;
     execution.unawaited.onStart(this);
+    // Other code may run before the `await` returns, so the predicate is evaluated only when all code waits.
     execution.conditions ??= new Set();
     execution.conditions.add(this);
     execution.onOpenWait();
-    if (within !== undefined) this.#startTimeout(within);
   }
 
   get promise(): Promise<boolean> {
@@ -65,7 +65,10 @@ export class Condition implements Promise<boolean>, Effect {
     const execution = this.#execution;
     try {
       const holds = this.#evaluate();
-      if (!holds && !isDue) return false;
+      if (!holds && !isDue) {
+        this.#startTimeout();
+        return false;
+      }
       this.#outcome.resolve(holds);
     } catch (error) {
       this.#fail(error);
@@ -83,8 +86,10 @@ export class Condition implements Promise<boolean>, Effect {
     return false;
   }
 
-  #startTimeout(within: number): void {
-    const spec = { kind: 'sleep', within };
+  #startTimeout(): void {
+    if (this.within === undefined) return;
+    const spec = { kind: 'sleep', within: this.within };
+    this.within = undefined;
     const entry = this.#execution.start(spec);
     if (!entry) return;
     this.number = entry.step;

@@ -4,11 +4,12 @@ import { readFileSync } from 'node:fs';
 
 const verdicts = new Map<string, boolean>();
 const verdictsMax = 1000;
-const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update|condition)\b/g;
+const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update)\b/g;
 /** The second form is the end of a statement without a semicolon. */
 const endOfStatement = /(?:[;{})]|\belse)\s*$|(?<!\b(?:await|void|return|yield))(?<=[\w'"`\]])[ \t\r]*\n\s*$/;
+const startOfTest = /(?:\b(?:if|while)\s*\(|!)\s*$/;
 
-/** Returns true if each wait on the line at `file:line:column` is a statement of its own. */
+/** Returns true if each wait on the line at `file:line:column` is a statement of its own, or is used as a truth value. */
 export function dropsWait(place: string | undefined): boolean {
   if (place === undefined) return false;
   const verdict = verdicts.get(place) ?? isStatement(place);
@@ -32,5 +33,6 @@ function isStatement(place: string): boolean {
   const before = earlier.reverse().join('\n');
   const calls = line.length > 1000 ? [] : [...line.matchAll(call)];
   const textBefore = (index: number) => `${before}\n${line.slice(0, index)}`.slice(-500);
-  return calls.length > 0 && calls.every(({ index }) => endOfStatement.test(textBefore(index)));
+  const isDropped = (text: string) => endOfStatement.test(text) || startOfTest.test(text);
+  return calls.length > 0 && calls.every(({ index }) => isDropped(textBefore(index)));
 }

@@ -107,6 +107,10 @@ export class Execution implements Recipient {
   conditions: Set<OpenCondition> | undefined;
   /** The names of the signals that have a handler. */
   handledSignals: Set<string> | undefined;
+  /** A handler was registered, and may not have got the signals that the run already has. */
+  hasNewHandler = false;
+  /** No condition is decided until those signals have arrived. */
+  #isCatchingUp = false;
   readonly #cursor: Cursor;
   // These two are made on demand, since most runs need neither.
   #versions: Map<string, number> | undefined;
@@ -304,6 +308,7 @@ export class Execution implements Recipient {
     this.isCleaningUp = true;
     this.unawaited = new Unawaited();
     this.conditions = this.handledSignals = undefined;
+    this.hasNewHandler = this.#isCatchingUp = false;
     for (const step of this.open.keys()) this.#close(step);
     void this.#runCode(code);
   }
@@ -456,12 +461,25 @@ export class Execution implements Recipient {
       hasReleased = false;
       await deliver(this, () => {
         if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
+        if (this.hasNewHandler && !this.#isCatchingUp && this.#mayResume(task)) this.#catchUp();
         for (const condition of this.conditions!) {
-          if (hasReleased || !this.#mayResume(task)) return;
+          if (hasReleased || this.#isCatchingUp || !this.#mayResume(task)) return;
           hasReleased = condition.release();
         }
       });
     }
+  }
+
+  /** The node ends a sleep of no time after it has delivered the signals that the run already has. */
+  #catchUp(): void {
+    this.hasNewHandler = false;
+    this.#isCatchingUp = true;
+    const spec = { kind: 'sleep', within: 0 };
+    const entry = this.start(spec);
+    const onEvent = () => {
+      this.#isCatchingUp = false;
+    };
+    if (entry) this.open.set(entry.step, { spec, onEvent });
   }
 
   #onCodeEnd(ending: Ending, result?: unknown): void {
@@ -544,6 +562,11 @@ export class Execution implements Recipient {
   #mismatch(entry: Entry, codeDoes: string): void {
     const line =
       (currentScope() === this && lineOfCaller(withDeepStack(() => new Error()))) || lineOfFunction(this.program.code);
-    this.stop(withLine(`its history has ${entryInWords(entry)}, where the code ${codeDoes}`, line));
+    const isAtSleep = codeDoes === 'has sleep' || isStartOf(entry, { kind: 'sleep' });
+    const advice =
+      isAtSleep && this.conditions?.size
+        ? '. The timeout of a condition is a sleep: add or remove one only behind `w.version`'
+        : '';
+    this.stop(withLine(`its history has ${entryInWords(entry)}, where the code ${codeDoes}${advice}`, line));
   }
 }

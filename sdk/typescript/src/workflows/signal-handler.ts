@@ -37,6 +37,7 @@ export function handleAll(
   };
   listen();
   names.add(name);
+  execution.hasNewHandler = true;
   return () => {
     if (isRemoved || !execution.mayRecord()) return;
     isRemoved = true;

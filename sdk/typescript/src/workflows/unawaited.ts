@@ -96,7 +96,7 @@ export class Unawaited {
   /** Returns the steps that the code has never awaited, and the failures that it has never read. */
   oversights(): Oversight[] {
     const forgotten = this.#unread().filter(
-      ({ spec, trace }) => !onlyWaits(spec) || (trace && dropsWait(lineOfCaller(trace))),
+      ({ spec, trace }) => !isPassive(spec) || (trace && dropsWait(lineOfCaller(trace))),
     );
     return [
       ...forgotten.map(effect => ({
