@@ -142,6 +142,7 @@ struct service_host {
                                                   const boost::json::object& given,
                                                   const boost::json::object* present) = nullptr;
   bool supports_capnp_kinds = true;  // it also covers activities
+  bool supports_0_5 = true;
 };
 // Puts a built-in kind into use, with its shard, and raises its revision to at least `revision_min`.
 struct use_builtin {

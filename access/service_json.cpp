@@ -67,6 +67,7 @@ struct flag_option {
 constexpr flag_option flag_options[] = {
     {"strictOrder", of_stateful, &kind_manifest::is_strictly_ordered},
     {"keepEvents", of_capnp_actor, &kind_manifest::keeps_events},
+    {"changesTombstones", of_json_actor | of_capnp_actor, &kind_manifest::has_tombstones},
     {"changesAsJson", of_capnp_actor, &kind_manifest::has_json_changes},
     {"handlesUntyped", of_capnp_actor, &kind_manifest::handles_untyped},
     {"handlesErrors", of_capnp_actor, &kind_manifest::handles_errors},

@@ -70,8 +70,14 @@ result<void> check_handler_names(const kind_manifest& kind) {
 result<void> check_entry_names(const kind_manifest& kind) {
   for (const auto* const all : {&kind.indexes, &kind.maps}) {
     for (const auto& name : *all) {
-      auto checked = check_manifest_name(all == &kind.maps ? "a map" : "an index", name, entry_names);
+      const bool is_list = all == &kind.indexes && is_list_name(name);
+      auto checked = is_list
+                         ? check_manifest_name("a list", name.substr(1),
+                                               {entry_names.size_max - 1, entry_names.punctuation})
+                         : check_manifest_name(all == &kind.maps ? "a map" : "an index", name, entry_names);
       if (!checked) return checked;
+      if (is_list && all->contains(name.substr(1)))
+        return refused(in_quotes(name.substr(1)) + " is both an index and a list");
     }
   }
   if (std::max({kind.indexes.size(), kind.maps.size(), kind.subscriptions.size()}) > manifest_list_max)
@@ -124,6 +130,7 @@ result<void> check_parts_apply(const kind_manifest& kind) {
 }
 
 result<void> check_kind_options(const kind_manifest& kind) {
+  if (kind.has_tombstones && kind.changes.empty()) return refused("'changesTombstones' needs 'changes'");
   if (kind.retry_min > kind.retry_max) {
     return refused("'retryMin' is " + std::to_string(kind.retry_min) +
                    " ms, and must not exceed 'retryMax', " + std::to_string(kind.retry_max) + " ms");

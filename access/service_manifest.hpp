@@ -19,6 +19,12 @@ namespace posthorn {
 
 class service_schemas;
 
+// A sorted list is an index whose name has this character in front.
+inline constexpr char list_mark = '%';
+[[nodiscard]] constexpr bool is_list_name(std::string_view index) noexcept {
+  return index.size() > 1 && index.front() == list_mark;
+}
+
 struct message_manifest {
   std::string schema{}, reply{};       // JSON Schemas as text; empty if unknown
   std::uint64_t id = 0, reply_id = 0;  // the structs of a kind in Cap'n Proto; 0 if unknown
@@ -67,6 +73,7 @@ struct kind_manifest {
   std::optional<std::string> dead_letter_key{};
   bool keeps_events = false, drops_handled_failures = false, has_json_changes = false;
   bool handles_untyped = false, handles_errors = false, has_worker_queue = false;
+  bool has_tombstones = false;  // This one is for JSON, too.
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 
   // Returns "actor", "workflow" or "activity".

@@ -13,8 +13,12 @@ struct json_member {
   std::string_view name, text;
 };
 
-// Returns nullopt unless the text is a valid JSON object of at most `depth_max` levels and 100 members.
+// Returns nullopt unless the text is a valid JSON object of at most `depth_max` levels and `count_max` members.
 [[nodiscard]] std::optional<std::vector<json_member>> json_members(std::string_view object,
-                                                                   std::size_t depth_max);
+                                                                   std::size_t depth_max,
+                                                                   std::size_t count_max = 100);
+// The same for the elements of an array.
+[[nodiscard]] std::optional<std::vector<std::string_view>> json_elements(std::string_view array,
+                                                                         std::size_t depth_max);
 
 }  // namespace posthorn

@@ -8,6 +8,7 @@
 #include "durable/controls/core/builtin_feature.hpp"
 #include "durable/controls/search/run_gauges.hpp"
 #include "durable/kinds/kind_metrics.hpp"
+#include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/poison_problems.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
@@ -136,6 +137,7 @@ void actor_registry::find_problems(std::vector<problem>& out) const {
   find_unlisted_failures(node_, out);
   workflows::find_run_problems(node_, out);
   workers_->find_problems(out);
+  sweeps_->find_problems(out);
   for (const auto& feature : control::builtin_features()) {
     if (feature.find_problems != nullptr && has_kind(feature.kind)) feature.find_problems(node_, out);
   }

@@ -164,10 +164,15 @@ result<void> check_kind(const actor_kind& kind) {
   }
   if (auto checked = kind.check_handle(); !checked) return checked;
   for (const auto& [index, indexer] : kind.indexes) {
-    if (index.empty() || index.size() > actor_entry::name_size_max || path_part(index) != index) {
-      return refused("'" + index + "' cannot be the name of an index: use 1 to " +
-                     std::to_string(actor_entry::name_size_max) + " characters without '/', '%' or spaces");
+    const bool is_list = is_list_name(index);
+    const auto own = index.substr(is_list ? 1 : 0);
+    if (own.empty() || index.size() > actor_entry::name_size_max || path_part(own) != own) {
+      return refused("'" + own + "' cannot be the name of " + (is_list ? "a list" : "an index") +
+                     ": use 1 to " + std::to_string(actor_entry::name_size_max - (is_list ? 1 : 0)) +
+                     " characters without '/', '%' or spaces");
     }
+    if (is_list && kind.indexes.contains(own))
+      return refused("'" + own + "' is both an index and a list: rename one");
   }
   if (kind.forget_after.count() < 0 || kind.forget_after > std::chrono::years{100})
     return refused("forget_after of the kind '" + name + "' must be between 0 and 100 years");
@@ -542,14 +547,16 @@ void actor_registry::remove(const queue_port& port) {
   port.origin->journal.write({nullptr, port.id, {}, std::move(with), on_removed});
 }
 
-void actor_registry::order(std::string_view name, order_text::verb what, actor_command::outcome done) {
+void actor_registry::give(std::string_view name, std::shared_ptr<actor_command> command) {
+  const auto what = command->what;
+  const auto done = [&command](const error& why) { command->report(why); };
   if (!supports_orders(node_)) return done(refused("forgetting an actor" + std::string{orders_need_upgrade}));
   // A schedule would keep its definition, and never fire again.
   if (what == order_text::verb::forget && is_builtin_actor(name))
     return done(refused("actor '" + std::string{name} +
                         "' belongs to the node: delete its schedule or limit, or stop its job"));
   const auto port = homes_ ? find_led(name) : knows(name) ? find(name) : nullptr;
-  if (port) return port->post(order_actor{std::make_shared<actor_command>(what, std::move(done))});
+  if (port) return port->post(order_actor{std::move(command)});
   if (!find_kind(kind_in_name(name)))
     return done(refused("no program runs the kind of actor '" + std::string{name} + "' now: start one"));
   done(overloaded("actor '" + std::string{name} + "' is changing its leader: try again"));
@@ -573,7 +580,7 @@ result<std::vector<std::string>> actor_registry::names(actor_selection which,
     const auto kind = find_kind(name);
     if (!kind || which.prefix.size() == name.size())
       return refused("no program runs a kind '" + name + "' now: an index needs a prefix such as \"KIND/\"");
-    if (!kind->indexes.contains(which.index))
+    if (!kind->indexes.contains(which.index) || is_list_name(which.index))
       return refused("the kind '" + name + "' has no index '" + which.index + "': add it with index(…)");
     for (const auto group : groups.empty() ? std::vector<group_id>(1, group_of(name)) : groups) {
       if (auto complete = sweeps_->check_complete(*kind, group, which.index); !complete)

@@ -152,7 +152,7 @@ public:
   [[nodiscard]] result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
                                                        std::size_t count_max) const override;
   [[nodiscard]] result<std::optional<actor_state>> state_of(std::string_view name) const override;
-  void order(std::string_view name, order_text::verb what, actor_command::outcome done) override;
+  void give(std::string_view name, std::shared_ptr<actor_command> command) override;
 
   // `actor_host`
   [[nodiscard]] std::unique_ptr<message_handler> make_handler(queue_port& port) override;

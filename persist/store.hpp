@@ -198,6 +198,8 @@ public:
                                                              std::size_t count_max) const;
   // Like `actor_paths`, but leaves out forgotten actors, and can use an index.
   [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) const;
+  // Returns the positions of the first actors in the range. `scan.value` is clear, also in an encrypted store.
+  [[nodiscard]] result<std::vector<std::string>> scan_index(index_scan scan) const;
   [[nodiscard]] result<run_scan_end> scan_runs(const run_scan& scan) const;
   // Returns entries of one actor, in the order of their keys.
   [[nodiscard]] result<std::vector<actor_entry>> read_entries(const entry_range& which) const;

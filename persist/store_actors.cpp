@@ -103,6 +103,23 @@ result<std::vector<std::string>> store::select_actors(const actor_selection& whi
   return found;
 }
 
+result<std::vector<std::string>> store::scan_index(index_scan scan) const {
+  const auto reader = read_actors();
+  if (!reader) return reader.error();
+  auto found = reader->scan_index(scan);
+  auto hash = hashed_index_value(keys(), scan.prefix, scan.index, scan.value);
+  if (!found || !hash) return found;
+  // As in `select_actors`, some actors may still have the clear value.
+  scan.value = std::move(*hash);
+  const auto more = reader->scan_index(scan);
+  if (!more) return more.error();
+  found->insert(found->end(), more->begin(), more->end());
+  std::ranges::sort(*found, [&scan](const auto& a, const auto& b) { return scan.precedes(a, b); });
+  found->erase(std::unique(found->begin(), found->end()), found->end());
+  found->resize(std::min(found->size(), scan.count_max));
+  return found;
+}
+
 result<run_scan_end> store::scan_runs(const run_scan& scan) const {
   const auto reader = read_actors();
   if (!reader) return reader.error();

@@ -31,6 +31,7 @@ void set_service_host(const node_context& node, access_command& command) {
   auto& host = *found;
   host.supports_controls = node.members_support_controls();
   host.supports_capnp_kinds = node.members_support_capnp_kinds();
+  host.supports_0_5 = node.members_support_0_5();
   host.date = node.clock.date();
   host.check_definition = node.members_support_0_5() ? check_builtin_definition : check_definition_for_0_4;
   if (node.others != nullptr) host.home = node.number;

@@ -58,6 +58,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::stalled: return "stalled";
     case problem_kind::link_relayed: return "link_relayed";
     case problem_kind::unsafe_code: return "unsafe_code";
+    case problem_kind::index_incomplete: return "index_incomplete";
     case problem_kind::partition: return "partition";
     case problem_kind::topic_setting: return "topic_setting";
     case problem_kind::auth_backend: return "auth_backend";
@@ -154,6 +155,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::schedule_failing:
       return "start the program of its target, or correct, pause or delete it with `posthorn schedules`";
     case problem_kind::unsafe_code: return "correct that code, deploy it, and make the service strict";
+    case problem_kind::index_incomplete:
+      return "deploy code that accepts these states, or correct them with `posthorn actors edit`";
     case problem_kind::worker_stuck:
       return "restart the worker, and give a timeout to everything that its code awaits";
     case problem_kind::no_worker:

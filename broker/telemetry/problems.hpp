@@ -65,6 +65,7 @@ enum class problem_kind : std::uint8_t {
   reply_lost,            // a run waits for a reply that a promotion, restore or recovery may have lost
   link_relayed,          // this node reaches a member only through a third one
   unsafe_code,           // the code of a service that is not strict may give a wrong result
+  index_incomplete,      // the code of some actors failed while an index or list was built
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::disk_hangs,
@@ -107,7 +108,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::transaction,
                                               problem_kind::reply_lost,
                                               problem_kind::link_relayed,
-                                              problem_kind::unsafe_code};
+                                              problem_kind::unsafe_code,
+                                              problem_kind::index_incomplete};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

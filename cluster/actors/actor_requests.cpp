@@ -2,6 +2,7 @@
 
 #include "durable/actor_registry.hpp"
 #include "durable/controls/search/run_search.hpp"
+#include "durable/controls/states/state_requests.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "durable/state/history.hpp"
 
@@ -271,7 +272,8 @@ void actor_requests::on_ask_runs(actor_session& from, std::uint64_t id, const st
       reply(*session, id, out);
     });
   };
-  search::search_for_peer(network_->node, query, take);
+  states::is_state_request(query) ? states::answer_peer(network_->node, query, take)
+                                  : search::search_for_peer(network_->node, query, take);
 }
 
 void actor_requests::on_ask_forget(actor_session& from, std::uint64_t id,

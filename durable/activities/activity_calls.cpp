@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 namespace posthorn {
 
@@ -61,8 +62,12 @@ public:
   bool prepare(const delivery& message) override {
     if (*is_woken_) *is_woken_ = false;
     if (const auto found = held_.find(message.at); found != held_.end()) return advance(*found->second);
-    if (type_of(*message.message) != requests::cancel_type)
-      return has_lease() && advance(*(held_[message.at] = call_for(message)));
+    if (type_of(*message.message) != requests::cancel_type) {
+      if (!has_lease()) return false;
+      auto& call = *(held_[message.at] = call_for(message));
+      if (!delayed_.empty()) delayed_.erase({name_of_call(*call.request.message), message.at});
+      return advance(call);
+    }
     stored_.on_cancel_seen(*message.message);
     for (auto* const call : calls_named(name_of_call(*message.message))) {
       if (!call->attempts.state.is_cancelled()) port_.post(arrived{});
@@ -95,9 +100,14 @@ public:
     // An offer delays the next write of the actor's state.
     out.may_offer = call != nullptr && out.what == verdict::done && out.changed && !to_be_written_ &&
                     asked.correlation.starts_with(requests::step_prefix);
+    if (call != nullptr && out.what == verdict::failed && !out.is_last_attempt)
+      delayed_.emplace(name_of_call(*call->request.message), message.at);
+    if (when.box != nullptr && when.box->whole_count() == 1 && out.what == verdict::done) delayed_.clear();
     if (call != nullptr) keep(std::move(held.mapped()), out, has_left, when.now);
     return out;
   }
+
+  std::vector<sequence> take_cancelled() override { return std::exchange(cancelled_, {}); }
 
   std::optional<answer> take_due_work(outgoing& sent, const occasion& when) override {
     if (!kept_.empty()) *is_woken_ = false;
@@ -358,6 +368,7 @@ private:
     out.thrown = call.last && call.last->end() != nullptr ? call.last->end()->thrown : nullptr;
     out.is_last_attempt = next.what == decision::type::fail;
     if (!out.is_last_attempt) out.retry_delay = std::max<std::int64_t>(next.until - asked.when.now, 1);
+    out.is_delay_named = call.last && call.last->end() != nullptr && call.last->end()->retry_after != 0;
     call.attempts.on_applied();
     return out;
   }
@@ -454,7 +465,30 @@ private:
     return out;
   }
 
+  // A call that has waited for its retry since before a restart has had no delivery here.
+  void find_inherited_delays(const mailbox& box) {
+    if (std::exchange(knows_inherited_delays_, true)) return;
+    for (const auto& one : box.deliveries_so_far().returned) {
+      if (one.change.due == 0 || one.at > inherited_) continue;
+      const auto stored = node_.store.load(port_.id, {{one.at, one.at}, 1, 0, /*may_find_none=*/true});
+      const auto call = stored && !stored->empty()
+                            ? call_in({.at = one.at, .message = stored->front().message})
+                            : std::nullopt;
+      if (call) delayed_.emplace(name_of_call(*call->request.message), one.at);
+    }
+  }
+
+  // The call leaves with its next delivery. Until then, the activity would be listed as failing.
+  void end_delay_of(const std::string& name, const mailbox& box) {
+    if (box.delayed_count() == 0) return;
+    find_inherited_delays(box);
+    for (auto one = delayed_.lower_bound({name, {}}); one != delayed_.end() && one->first == name;
+         one = delayed_.erase(one))
+      cancelled_.push_back(one->second);
+  }
+
   answer take_cancellation(request& asked) {
+    if (asked.when.box != nullptr) end_delay_of(name_of_call(*asked.message.message), *asked.when.box);
     const actor_kind::handler apply = [&](raw_turn& turn, std::span<const std::byte>, body_format) {
       const auto& order = *asked.message.message;
       if (has_other_calls(asked.when) && turn.supports_maps() &&
@@ -567,6 +601,9 @@ private:
   call_map held_;  // by their deliveries
   call_map kept_;  // by their requests
   std::vector<std::shared_ptr<running_call>> ended_unsaved_;
+  std::set<std::pair<std::string, sequence>> delayed_;  // the calls that wait for a retry, by `name_of_call`
+  std::vector<sequence> cancelled_;  // They have left `delayed_`, but the mailbox still delays them.
+  bool knows_inherited_delays_ = false;
   mutable std::optional<limited_call> dying_;  // from the mark of its dead letter until the reply
   // True while the journal will wake the queue when it has its lease again.
   const std::shared_ptr<std::atomic<bool>> awaits_lease_ = std::make_shared<std::atomic<bool>>(false);

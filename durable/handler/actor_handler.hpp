@@ -1,7 +1,8 @@
 // The handler of a durable actor's mailbox. These files implement it: durable_actor.cpp runs turns and queries,
 // durable_actor_workers.cpp waits for workers, durable_actor_records.cpp records replies,
-// durable_actor_requests.cpp decides which requests need a turn and how they end, and durable_actor_commands.cpp
-// forgets the actor and follows the node's orders. The queue of an activity extends this class.
+// durable_actor_requests.cpp decides which requests need a turn and how they end, durable_actor_commands.cpp
+// forgets the actor and follows the node's orders, and durable_actor_states.cpp replaces its state.
+// The queue of an activity extends this class.
 //
 // Threads   the actor's.
 #pragma once
@@ -149,12 +150,25 @@ protected:
   answer take_order(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   answer forget(outgoing& sent, const occasion& when, bool has_asked = false);
   answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when);
+  answer find_family(const request& asked);
+  answer erase(request asked);
   answer end_if_unborn(outgoing& sent, const occasion& when);
   answer refresh(outgoing& sent, const occasion& when);
   answer check_waits(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0);
   [[nodiscard]] timer_write no_deadline(std::string_view question) const;
   [[nodiscard]] std::chrono::milliseconds forget_after() const;
+
+  // --- durable_actor_states.cpp ---
+  answer put_state(const request& asked);
+  answer migrate(const request& asked);
+  answer republish(const request& asked);
+  // Runs `work`, and keeps its entries and messages. This is no turn: it neither creates the actor nor delays its expiry.
+  answer outside_of_turn(const request& asked, const std::function<void(raw_turn&)>& work);
+  void derive_from(const actor_state& next, raw_turn& turn);
+  void take_state(actor_state next);
+  [[nodiscard]] answer cannot_start() const;
+  [[nodiscard]] answer not_ready(const remote_turns::readiness& values) const;
 
   // fixed after construction
   node_context& node_;
@@ -169,8 +183,9 @@ protected:
   known_senders senders_;  // these three are written among the state's questions
   known_callers callers_;
   recent_replies recent_{state_.questions};
-  std::string received_;      // the digests that wait for `save_receipts`
-  std::uint64_t last_event_;  // of the journal
+  std::string received_;          // the digests that wait for `save_receipts`
+  std::uint64_t last_event_;      // of the journal
+  std::uint64_t stored_tag_ = 0;  // of the stored state, while only this one is migrated; otherwise 0
   actor_entries entries_{node_, state_.path};
   recorded_replies replies_{entries_, state_.path, &recent_};
   call_deadlines deadlines_;  // is unused if workers run the code

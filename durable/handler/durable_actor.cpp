@@ -9,6 +9,7 @@
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/state/actor_line.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/state/state_loading.hpp"
@@ -69,6 +70,7 @@ result<void> actor_handler::begin() {
   }
   if (!recovered_) {
     const auto stored_version = state_.schema_version;
+    if (stored_version < kind_->schema_version && !remote_ && stored_tag_ == 0) stored_tag_ = tag_of(state_);
     auto migrated = is_loaded_by_worker() ? result<void>{} : migrate_state(*kind_, name_, state_);
     to_be_written_ = to_be_written_ || state_.schema_version != stored_version;
     if (!migrated) return migrated;
@@ -298,6 +300,7 @@ void actor_handler::save(outgoing& to, sequence used) {
     return;
   }
   to_be_written_ = false;
+  stored_tag_ = 0;
   if (!remote_) state_.schema_version = kind_->schema_version;
   if (!is_loaded_by_worker() || state_.state.empty()) state_.type = kind_->state_type;
   if (state_.last_event != last_event_ && !(remote_ && remote_->lacks_events())) {
@@ -418,7 +421,7 @@ raw_turn::parts actor_handler::parts_for(const topology& where, const delivery& 
 
 // Throws `turn_error`.
 void actor_handler::derive(raw_turn& turn) {
-  if (turn.forgets()) return exists() ? publish_change(*kind_, {}, turn) : void();
+  if (turn.forgets()) return exists() ? publish_change(*kind_, {}, kind_->schema_version, turn) : void();
   if (kind_->indexes.empty() && kind_->changes.name.empty()) return;
   const auto& next = turn.new_state();
   const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
@@ -429,7 +432,10 @@ void actor_handler::derive(raw_turn& turn) {
     if (kind_->is_workflow && node_.members_support_controls())
       update_run_index(facts_of_run(state), entries_);
   }
-  if (has_changed) publish_change(*kind_, *next, turn);
+  if (!has_changed) return;
+  const auto version =
+      remote_ ? remote_->new_schema_version().value_or(state_.schema_version) : kind_->schema_version;
+  publish_change(*kind_, *next, version, turn);
 }
 
 bool actor_handler::wants_snapshot() const {

@@ -2,6 +2,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/handler/actor_handler.hpp"
+#include "durable/state/actor_erasure.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/turns/derived_data.hpp"
@@ -48,8 +49,14 @@ std::chrono::milliseconds actor_handler::forget_after() const {
 message_handler::answer actor_handler::forget(outgoing& sent, const occasion& when, bool has_asked) {
   const bool awaits_replies = has_asked || !state_.questions.empty();
   if (exists()) figures_.on_forgotten();
+  const std::string revision_key{actor_entry::revision_tag};
+  auto revision = kind_->changes.name.empty() ? std::nullopt : entries_.get(revision_key);
+  // The removal erases the revision, so the clock has to pass it first.
+  const std::int64_t retention_min = revision ? 1000 : 0;
   entries_.discard_turn();
+  if (revision) entries_.set(revision_key, std::move(revision));
   entries_.erase_prefix({actor_entry::index_tag});
+  if (!kind_->is_workflow) entries_.erase_prefix({actor_entry::row_tag});
   entries_.erase_prefix({actor_entry::map_tag});
   if (!kind_->is_workflow) entries_.erase_prefix({reminder_marks::entry_tag});
   entries_.commit_turn(sent.writes);
@@ -68,7 +75,7 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   changed_ = to_be_written_ = recovered_ = true;
   is_indexed_ = false;
   // A late reply must not create a fresh actor.
-  plan_removal(sent, when.now, awaits_replies ? known_senders::silence_max : 0);
+  plan_removal(sent, when.now, awaits_replies ? known_senders::silence_max : retention_min);
   answer out;
   out.is_forgotten = true;
   return out;
@@ -95,6 +102,11 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   using verb = order_text::verb;
   if (order.what >= verb::check_queue_waits && order.what <= verb::continue_check)
     return check_waits(order, message, sent, when);
+  if (order.what == verb::put) return put_state({message, sent, when});
+  if (order.what == verb::migrate) return migrate({message, sent, when});
+  if (order.what == verb::republish) return republish({message, sent, when});
+  if (order.what == verb::find_family) return find_family({message, sent, when});
+  if (order.what == verb::erase) return erase({message, sent, when});
   if (order.what == verb::expire_keys) {
     replies_.erase_expired(sent.writes, when.now);
     return end_if_unborn(sent, when);
@@ -168,15 +180,51 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
   return out;
 }
 
+message_handler::answer actor_handler::find_family(const request& asked) {
+  expects(asked.when.erasure != nullptr, "the command has a place for its results");
+  const auto* const checker = checker_of_waits();
+  if (checker == nullptr || !exists()) return without_effect();
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return {.what = verdict::failed, .why = "the node is stopping", .is_postponed = true};
+  const auto where = vhost->snapshot();
+  node_turn turn{parts_for(*where, asked.message, asked.sent, asked.when)};
+  wait_checks::try_release(turn, [&] { checker->find_family(turn, *asked.when.erasure); });
+  return without_effect();
+}
+
+// The mailbox has removed its messages.
+message_handler::answer actor_handler::erase(request asked) {
+  expects(asked.when.erasure != nullptr, "the command has a place for its results");
+  auto& erasure = *asked.when.erasure;
+  answer out;
+  out.is_forgotten = erasure.position.empty();
+  if (erasure.position.empty() && state_.life != actor_life::forgotten) {
+    erasure.existed = exists();
+    out = find_family(asked);
+    if (out.what == verdict::done) out = forget_by_order(asked.message, asked.sent, asked.when);
+    if (out.what != verdict::done) return out;
+  }
+  const auto redacted = replies_.redact(erasure.position, asked.sent.writes, asked.when.now);
+  erasure.reply_count = redacted.size();
+  // The actor has changed, so this turn must not fail any more.
+  (void)only_send(asked, [&redacted](raw_turn& turn) {
+    for (const auto& record : redacted) {
+      for (const auto& caller : record.waiting) {
+        wait_checks::try_release(turn, [&] {
+          turn.reply_error(caller, recorded_replies::redacted_reason, raw_turn::reply_way::deferred);
+        });
+      }
+    }
+  });
+  return out;
+}
+
 message_handler::answer actor_handler::refresh(outgoing& sent, const occasion& when) {
-  if (!recovered_) return of(verdict::failed, port_.described + " cannot start: see `posthorn status`");
+  if (!recovered_) return cannot_start();
   const bool needs_values = state_owner() == nullptr || (!is_indexed_ && !kind_->indexes.empty());
   if (remote_ && needs_values) {
-    using state = remote_turns::readiness::state;
     const auto values = remote_->prepare_indexes();
-    if (values.is != state::ready)
-      return of(values.is == state::pending ? verdict::pending : verdict::failed,
-                port_.described + ": " + values.why);
+    if (values.is != remote_turns::readiness::state::ready) return not_ready(values);
   }
   try {
     erase_former_indexes(*kind_, entries_);

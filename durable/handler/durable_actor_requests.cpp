@@ -147,13 +147,15 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
 }
 
 message_handler::answer actor_handler::take_repeated(request& asked, recorded_reply record) {
-  if (asked.options.key.starts_with(requests::private_key_prefix) &&
-      has_come_indirectly(*asked.message.message))
-    return without_effect();
+  const auto& message = *asked.message.message;
   const bool is_poll = asked.type == requests::poll_type;
+  const bool conflicts = !is_poll && record.conflicts_with(message);
+  // No reply can tell the sender, so the message must not vanish.
+  if (conflicts && reply_to_of(message.properties()).value_or("").empty())
+    return of(verdict::rejected, std::string{recorded_reply::conflict_reason});
+  if (asked.options.key.starts_with(requests::private_key_prefix) && has_come_indirectly(message))
+    return without_effect();
   if (!is_poll) figures_.on_request_repeated();
-  const bool conflicts =
-      !is_poll && record.request != 0 && record.request != recorded_reply::hash_of(*asked.message.message);
   bool waits = false;
   auto out = only_send(asked, [&](raw_turn& turn) {
     constexpr auto now = raw_turn::reply_way::now;

@@ -10,13 +10,16 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 namespace posthorn {
 
+struct actor_erasure;
 struct node_context;
+struct state_change;
 
 struct order_text {
   // The values are stored in timers.
@@ -30,6 +33,12 @@ struct order_text {
     check_queue_waits = 5,
     check_all_waits = 6,
     continue_check = 7,
+    // These never go through a mailbox.
+    put = 8,           // stores a `state_change`
+    migrate = 9,       // stores the state in the kind's version
+    republish = 10,    // sends the state to the change feed
+    find_family = 11,  // reads the parent and the children of a run
+    erase = 12,        // forgets the actor, removes its messages, and empties its recorded replies
   };
   verb what = verb::refresh;
   std::chrono::milliseconds idle_time{0};
@@ -40,7 +49,8 @@ struct order_text {
   [[nodiscard]] static std::optional<order_text> in(const envelope& message);
 };
 
-// Reports exactly once, also if the actor stops or its lead ends before the command is durable.
+// Reports exactly once, also if the actor stops or its lead ends before the command is durable. `refused` says that this
+// actor cannot do it. Any other error may pass.
 class actor_command {
 public:
   using outcome = std::function<void(const result<void>&)>;
@@ -55,6 +65,8 @@ public:
   }
 
   const order_text::verb what;
+  std::shared_ptr<state_change> change;    // of `put`
+  std::shared_ptr<actor_erasure> erasure;  // of `find_family` and `erase`
 
 private:
   outcome done_;

@@ -102,7 +102,8 @@ struct activity_work {
 struct change_feed {
   std::string name{};  // an exchange or a queue; empty if there is no feed
   body_format format = body_format::capnp;
-  std::string type{};  // the `type` property of its messages
+  std::string type{};           // the `type` property of its messages
+  bool has_tombstones = false;  // A forgotten actor sends an empty body.
 };
 
 struct actor_kind {
@@ -120,6 +121,8 @@ struct actor_kind {
   using printer = std::function<std::string(std::span<const std::byte>)>;
   std::map<std::string, printer, std::less<>> message_printers;  // by the type id
   printer print_state;                                           // null: it cannot be read
+  // The reverse for a state in Cap'n Proto. Throws `unreadable_message`.
+  std::function<std::vector<std::byte>(std::span<const std::byte>)> parse_state;
   // People write a message as JSON by its form.
   struct form {
     std::function<void(std::span<const std::byte>)> check;  // throws if a handler could not read this JSON
@@ -162,6 +165,7 @@ struct actor_kind {
   // The keys of `handlers` that only read.
   std::set<std::string, std::less<>> queries{};
   // Returns an actor's value in one index, or nullopt to leave the actor out. Gets the state as a flat message.
+  // That of a sorted list returns the JSON of a `list_entry`, and its name begins with `list_mark`.
   using indexer = std::function<std::optional<std::string>(std::span<const std::byte>)>;
   std::map<std::string, indexer, std::less<>> indexes{};
   std::chrono::milliseconds forget_after{0};  // 0: never

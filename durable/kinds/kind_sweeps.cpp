@@ -1,5 +1,8 @@
 #include "durable/kinds/kind_sweeps.hpp"
 
+#include "access/service_manifest.hpp"
+#include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
@@ -7,13 +10,13 @@
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/stored_actors.hpp"
+#include "durable/kinds/sweep_record.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 #include "persist/tables/run_index.hpp"
 
 #include <algorithm>
-#include <sstream>
 #include <vector>
 
 namespace posthorn {
@@ -22,7 +25,10 @@ namespace {
 
 // This many actors of one journal are woken at a time, and share a commit.
 constexpr std::size_t swept_at_once_max = 128;
-constexpr std::int64_t sweep_retry_delay = 2000;
+constexpr std::int64_t sweep_retry_delay = 2000, failed_retry_delay_max = 300'000;
+// A sweep stores its position after this many pages.
+constexpr unsigned pages_per_record = 16;
+constexpr std::size_t sweep_reason_size_max = 1000;
 
 std::string sweep_key(const actor_kind& kind) { return 'x' + std::to_string(lasting_hash(kind.name)); }
 
@@ -53,12 +59,6 @@ std::set<std::string> wanted_items(const node_context& node, const actor_kind& k
   return out;
 }
 
-std::string lines_of(const std::set<std::string>& items) {
-  std::string out;
-  for (const auto& item : items) out += item + '\n';
-  return out;
-}
-
 }  // namespace
 
 struct kind_sweeps::sweep {
@@ -67,13 +67,18 @@ struct kind_sweeps::sweep {
   group_id group{};
 
   std::mutex mutex;  // guards what follows
-  std::set<std::string> wanted, complete;
+  std::set<std::string> wanted;
+  sweep_record record;
+  // A pass visits all actors. After it, the sweep is done, and only retries those that have failed.
   bool is_done = false, is_paused = false;
-  std::string after, next_after;  // paths; the orders under way are for those in between
+  std::string retried_after, next_after;  // paths; the orders under way end at the second
   std::size_t open_count = 0;
-  std::string failure;
-  std::int64_t retry_at = 0;
+  unsigned page_count = 0;
+  std::uint64_t unlisted_in_pass = 0, unlisted_in_page = 0;
+  std::string failure;  // It makes the page repeat.
+  std::int64_t retry_at = 0, failed_retry_delay = sweep_retry_delay, failing_since = 0;
 
+  [[nodiscard]] bool has_work() const { return !is_done || !record.failed.empty() || !retried_after.empty(); }
   // A sweep that began before all members were upgraded has left out the index of runs.
   [[nodiscard]] bool lacks_run_index() const {
     return kind->is_workflow && !wanted.contains(std::string{run_index_name});
@@ -86,22 +91,65 @@ struct kind_sweeps::sweep {
     using verb = order_text::verb;
     std::set<verb> out;
     for (const auto& item : wanted) {
-      if (complete.contains(item)) continue;
+      if (is_done || record.complete.contains(item)) continue;
       const bool is_index = item.find('@') != std::string::npos;
       out.insert(!is_index && item.starts_with(torn_loss_item) ? verb::check_all_waits
                  : !is_index && item.starts_with(loss_item)    ? verb::check_queue_waits
                                                                : verb::refresh);
     }
     if (out.contains(verb::check_all_waits)) out.erase(verb::check_queue_waits);
-    // An index was removed.
+    // An index was removed, or actors have failed.
     if (out.empty()) out.insert(verb::refresh);
     return out;
   }
   void repeat(std::set<std::string> items) {
     wanted = std::move(items);
-    after.clear();
-    open_count = 0;
+    record.restrict_to(wanted);
+    record.after.clear();
+    open_count = unlisted_in_pass = 0;
+    retry_at = 0;
     is_done = false;
+  }
+  // Returns the next of the failed actors. A split has moved those that the group does not have.
+  [[nodiscard]] std::vector<std::string> next_failed(const std::function<bool(std::string_view)>& is_own) {
+    if (is_own) std::erase_if(record.failed, [&is_own](const auto& one) { return !is_own(one.first); });
+    std::vector<std::string> out;
+    for (auto at = record.failed.upper_bound(retried_after);
+         at != record.failed.end() && out.size() < swept_at_once_max; ++at)
+      out.push_back(at->first);
+    return out;
+  }
+  // Returns true after the last order of a page.
+  bool take_outcome(node_context& node, const std::string& path, order_text::verb what,
+                    const result<void>& how) {
+    const bool is_refresh = what == order_text::verb::refresh;
+    if (how && is_refresh) record.failed.erase(path);
+    if (!how && is_refresh && how.error().code == errc::refused) {
+      if (record.failed_count() == 0 || failing_since == 0) failing_since = node.clock.date();
+      if (record.failed.size() < sweep_record::failed_max || record.failed.contains(path)) {
+        record.failed[path] = cut_between_characters(without_stack(how.error().text), sweep_reason_size_max);
+      } else {
+        ++unlisted_in_page;
+      }
+    } else if (!how) {
+      failure = how.error().text;
+      retry_at = node.now() + sweep_retry_delay;
+    }
+    if (--open_count != 0) return false;
+    if (retry_at != 0) return true;
+    (is_done ? retried_after : record.after) = next_after;
+    unlisted_in_pass += unlisted_in_page;
+    record.unlisted_count = std::max(record.unlisted_count, unlisted_in_pass);
+    failure.clear();
+    return true;
+  }
+  void plan_retry(std::int64_t now) {
+    open_count = 0;
+    retried_after.clear();
+    retry_at = now + failed_retry_delay;
+    failed_retry_delay = std::min(2 * failed_retry_delay, failed_retry_delay_max);
+    // Only another pass finds the actors for which the list had no room.
+    if (record.unlisted_count != 0 && record.failed.size() < sweep_record::failed_max) repeat(wanted);
   }
 };
 
@@ -116,13 +164,13 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
   one->group = group;
   const auto stored = node_.store.replicas().record(receipts_of(group), sweep_key(*kind));
   if (!stored) node_.on_store_failure("cannot read from the store: " + stored.error().text);
-  const auto& wanted = one->wanted = wanted_items(node_, *kind);
-  one->is_done = *stored == lines_of(wanted);
-  std::istringstream lines{*stored};
-  for (std::string item; std::getline(lines, item);) {
-    if (wanted.contains(item)) one->complete.insert(item);
-  }
-  if (const auto kept = lines_of(one->complete); kept != *stored) write(*one, kept, nullptr);
+  one->wanted = wanted_items(node_, *kind);
+  auto& record = one->record = sweep_record::read(*stored);
+  one->is_done = record.complete == one->wanted && record.after.empty() &&
+                 (record.unlisted_count == 0 || record.failed.size() == sweep_record::failed_max);
+  record.restrict_to(one->wanted);
+  if (!record.after.empty()) one->unlisted_in_pass = record.unlisted_count;
+  if (const auto kept = record.text(); kept != *stored) write(*one, kept, nullptr);
 }
 
 // The store may lag behind the former sweep's writes, so its record is replaced without reading it.
@@ -134,6 +182,9 @@ void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is
     const auto former = one;
     std::unique_lock held{former->mutex};
     former->is_paused = is_paused;
+    // The new code may accept the actors that have failed.
+    former->failed_retry_delay = sweep_retry_delay;
+    if (former->open_count == 0) former->retry_at = 0;
     if (wanted == former->wanted) continue;
     one = std::make_shared<sweep>();
     one->kind = kind;
@@ -141,10 +192,11 @@ void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is
     one->group = former->group;
     one->is_paused = is_paused;
     one->wanted = wanted;
-    one->complete = former->complete;
+    one->record = former->record;
+    one->failing_since = former->failing_since;
     held.unlock();
-    std::erase_if(one->complete, [&wanted](const auto& item) { return !wanted.contains(item); });
-    write(*one, lines_of(one->complete), nullptr);
+    one->record.restrict_to(wanted);
+    write(*one, one->record.text(), nullptr);
   }
 }
 
@@ -160,6 +212,13 @@ void kind_sweeps::write(const sweep& one, const std::string& text, std::function
       .write({nullptr, receipts_of(one.group), {}, std::move(with), std::move(done)});
 }
 
+void kind_sweeps::write_if_current(const std::shared_ptr<sweep>& one, const std::string& text,
+                                   std::function<void()> done) const {
+  const std::lock_guard guard{mutex_};
+  const auto current = sweeps_.find({one->group, one->kind->name});
+  if (current != sweeps_.end() && current->second == one) write(*one, text, std::move(done));
+}
+
 bool kind_sweeps::go_on() {
   std::vector<std::shared_ptr<sweep>> due;
   bool some_wait = false;
@@ -170,9 +229,9 @@ bool kind_sweeps::go_on() {
       const std::lock_guard own{one->mutex};
       const bool is_outdated = (one->lacks_run_index() && node_.members_support_controls()) ||
                                (one->lacks_loss(loss) && node_.members_support_0_5());
-      if (one->is_done && is_outdated) one->repeat(wanted_items(node_, *one->kind));
+      if (one->is_done && one->open_count == 0 && is_outdated) one->repeat(wanted_items(node_, *one->kind));
       some_wait = some_wait || one->lacks_run_index() || one->lacks_loss(loss);
-      if (one->is_done || one->is_paused || one->open_count != 0) continue;
+      if (!one->has_work() || one->is_paused || one->open_count != 0) continue;
       const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
       if (!waits) due.push_back(one);
       some_wait = some_wait || waits;
@@ -186,65 +245,107 @@ bool kind_sweeps::go_on() {
 
 void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
   std::unique_lock held{one->mutex};
-  const auto paths = node_.store.select_actors({.prefix = actor_directory::path_of(one->kind->name) + '/',
-                                                .after = one->after,
+  const auto is_own = shards_of(node_).is_in({one->group});
+  const auto paths =
+      one->is_done ? one->next_failed(is_own)
+                   : node_.store.select_actors({.prefix = actor_directory::path_of(one->kind->name) + '/',
+                                                .after = one->record.after,
                                                 .count_max = swept_at_once_max,
-                                                .accepts = shards_of(node_).is_in({one->group})});
+                                                .accepts = is_own});
   if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
   const auto commands = one->commands();
   one->open_count = std::max<std::size_t>(paths->size() * commands.size(), 1);
   one->retry_at = 0;
+  one->unlisted_in_page = 0;
   if (!paths->empty()) one->next_after = paths->back();
+  const auto position = !one->is_done && ++one->page_count % pages_per_record == 0 ? one->record.text() : "";
   held.unlock();
-  if (paths->empty()) {
-    const std::lock_guard all{mutex_};
-    const auto current = sweeps_.find({one->group, one->kind->name});
-    if (current == sweeps_.end() || current->second != one) return;
-    // The journal keeps this function, so it must not own the journal.
-    return write(*one, lines_of(one->wanted), [weak = std::weak_ptr{one}] {
-      const auto done = weak.lock();
-      if (!done) return;
-      const std::lock_guard guard{done->mutex};
-      done->complete = done->wanted;
-      done->is_done = true;
-    });
-  }
-  const auto on_refreshed = [&node = node_, weak = std::weak_ptr{one}](const result<void>& how) {
-    const auto own = weak.lock();
-    if (!own) return;
-    std::unique_lock guard{own->mutex};
-    if (!how) {
-      own->failure = how.error().text;
-      own->retry_at = node.now() + sweep_retry_delay;
-    }
-    if (--own->open_count != 0) return;
-    if (own->retry_at == 0) {
-      own->after = own->next_after;
-      own->failure.clear();
-    }
-    guard.unlock();
-    node.on_reminders();
-  };
+  if (paths->empty()) return end_pass(one);
+  if (!position.empty()) write_if_current(one, position, nullptr);
   for (const auto& path : *paths) {
-    for (const auto command : commands)
-      stored_actors_of(node_).order(actor_directory::name_of(path), command, on_refreshed);
+    for (const auto command : commands) {
+      const auto on_outcome = [&node = node_, weak = std::weak_ptr{one}, path,
+                               command](const result<void>& how) {
+        const auto own = weak.lock();
+        if (!own) return;
+        std::unique_lock guard{own->mutex};
+        if (!own->take_outcome(node, path, command, how)) return;
+        guard.unlock();
+        node.on_reminders();
+      };
+      stored_actors_of(node_).order(actor_directory::name_of(path), command, on_outcome);
+    }
   }
 }
 
-result<void> kind_sweeps::check_complete(const actor_kind& kind, group_id group,
-                                         const std::string& index) const {
-  const auto which = (index == run_index_name ? "the search index" : "the index '" + index + "'") +
+// It also ends a round of retries.
+void kind_sweeps::end_pass(const std::shared_ptr<sweep>& one) {
+  std::unique_lock held{one->mutex};
+  auto next = one->record;
+  if (!one->is_done && one->commands().contains(order_text::verb::refresh))
+    next.unlisted_count = one->unlisted_in_pass;
+  next.complete = one->wanted;
+  next.stale.clear();
+  next.after.clear();
+  held.unlock();
+  // The journal keeps this function, so it must not own the journal.
+  write_if_current(one, next.text(), [&node = node_, weak = std::weak_ptr{one}, next] {
+    const auto done = weak.lock();
+    if (!done) return;
+    std::unique_lock guard{done->mutex};
+    done->record = next;
+    done->is_done = true;
+    done->plan_retry(node.now());
+    const bool has_work = done->has_work();
+    guard.unlock();
+    if (has_work) node.on_reminders();
+  });
+}
+
+result<kind_sweeps::coverage> kind_sweeps::coverage_of(const actor_kind& kind, group_id group,
+                                                       const std::string& index) const {
+  const auto which = (index == run_index_name ? "the search index"
+                      : is_list_name(index)   ? "the list " + in_quotes(index.substr(1))
+                                              : "the index " + in_quotes(index)) +
                      " of the kind '" + kind.name + "'";
   if (!supports_orders(node_)) return error{errc::unreachable, which + std::string{orders_need_upgrade}};
   const std::lock_guard guard{mutex_};
   std::string failure;
   if (const auto found = sweeps_.find({group, kind.name}); found != sweeps_.end()) {
     const std::lock_guard own{found->second->mutex};
-    if (found->second->complete.contains(sweep_item(kind, index))) return {};
+    const auto& record = found->second->record;
+    const bool is_complete = record.complete.contains(sweep_item(kind, index));
+    if (is_complete || record.stale.contains(index)) return coverage{!is_complete, record.failed_count()};
     failure = found->second->failure;
   }
   if (failure.empty()) return error{errc::unreachable, which + " is still being built: try again later"};
   return overloaded(which + " cannot be completed: " + failure);
+}
+
+// These searches cannot say how many actors they omit.
+result<void> kind_sweeps::check_complete(const actor_kind& kind, group_id group,
+                                         const std::string& index) const {
+  const auto found = coverage_of(kind, group, index);
+  if (!found) return found.error();
+  if (found->omitted_count <= sweep_record::failed_max) return {};
+  return overloaded("the indexes of the kind '" + kind.name + "' cannot be completed: the code of " +
+                    std::to_string(found->omitted_count) + " actors fails; see `posthorn status`");
+}
+
+void kind_sweeps::find_problems(std::vector<problem>& out) const {
+  std::map<std::string, problem> by_kind;
+  const std::lock_guard guard{mutex_};
+  for (const auto& [key, one] : sweeps_) {
+    const std::lock_guard own{one->mutex};
+    if (one->is_paused || one->record.failed.empty() || one->failing_since == 0) continue;
+    const auto& [path, reason] = *one->record.failed.begin();
+    const auto text = "searches and lists of the kind " + in_quotes(key.second) +
+                      " omit actors whose code fails: " + reason;
+    by_kind
+        .try_emplace(key.second, problem{problem_kind::index_incomplete, path, text, one->failing_since, 0})
+        .first->second.count += one->record.failed_count();
+  }
+  for (auto& [kind, one] : by_kind) out.push_back(std::move(one));
 }
 
 }  // namespace posthorn

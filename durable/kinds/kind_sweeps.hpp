@@ -4,6 +4,8 @@
 // Each journal has one record per kind, which lists what holds for all of its actors. A program that lacks an
 // index removes it from the record before its first turn, because that turn would not update the index.
 //
+// An actor whose code fails is passed, listed as a problem, and tried again later.
+//
 // Threads   any.
 #pragma once
 
@@ -15,10 +17,12 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace posthorn {
 
 struct node_context;
+struct problem;
 
 class kind_sweeps {
 public:
@@ -36,10 +40,22 @@ public:
   // Returns `unreachable` while the index lacks actors of the group.
   [[nodiscard]] result<void> check_complete(const actor_kind& kind, group_id group,
                                             const std::string& index) const;
+  struct coverage {
+    bool is_rebuilding = false;       // Some entries are from another version of the kind.
+    std::uint64_t omitted_count = 0;  // These actors have failed, so their entries are missing or old.
+  };
+  // Like `check_complete`, but a list that is being rebuilt can be read.
+  [[nodiscard]] result<coverage> coverage_of(const actor_kind& kind, group_id group,
+                                             const std::string& index) const;
+  void find_problems(std::vector<problem>& out) const;
 
 private:
   struct sweep;
   void step(const std::shared_ptr<sweep>& one);
+  void end_pass(const std::shared_ptr<sweep>& one);
+  // Does nothing if another sweep has replaced it.
+  void write_if_current(const std::shared_ptr<sweep>& one, const std::string& text,
+                        std::function<void()> done) const;
   void write(const sweep& one, const std::string& text, std::function<void()> done) const;
 
   node_context& node_;

@@ -22,8 +22,11 @@ public:
                                                                std::size_t count_max) const = 0;
   // Returns nullopt if the actor does not exist or is forgotten.
   [[nodiscard]] virtual result<std::optional<actor_state>> state_of(std::string_view name) const = 0;
-  // Wakes the actor if needed. `done` is called on any thread when the command's turn is durable.
-  virtual void order(std::string_view name, order_text::verb what, actor_command::outcome done) = 0;
+  // Wakes the actor if needed. The command reports on any thread when its turn is durable.
+  virtual void give(std::string_view name, std::shared_ptr<actor_command> command) = 0;
+  void order(std::string_view name, order_text::verb what, actor_command::outcome done) {
+    give(name, std::make_shared<actor_command>(what, std::move(done)));
+  }
 
 protected:
   ~stored_actors() = default;

@@ -7,9 +7,11 @@
 #include "durable/kinds/kind_share.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
+#include "durable/state/actor_erasure.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/pending_replies.hpp"
+#include "durable/turns/recorded_replies.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 #include "mailbox/message/properties.hpp"
@@ -44,6 +46,7 @@ public:
     // The next leader gives a message another idempotency key unless it was committed. A worker has to ask for that key, and
     // gets it after the commit. So its turn can share one round of replication with its message.
     if (!origin_.journal.hands_out_unwritten() && turns_.remote() == nullptr) box_.hand_out_written_only();
+    box_.restore_delays(reader(), node_.now());
   }
 
   void begin(worker_actor::pointer self, bool) override {
@@ -436,17 +439,56 @@ private:
 
   void handle(order_actor& message) {
     const auto now = node_.now();
-    if (message.order->what == order_text::verb::forget) port_.create_actor();
+    const bool erases = message.order->what == order_text::verb::erase;
+    if (erases && box_.waiting_dead_count() != 0)
+      return message.order->report(
+          overloaded(port_.described + " has dead letters that no queue has accepted yet: try again"));
+    if (erases || message.order->what == order_text::verb::forget) port_.create_actor();
     if (turns_.remote() != nullptr) (void)turns_.poll_workers(fx());
+    if (erases && message.order->erasure->position.empty()) remove_messages(*message.order->erasure, now);
     take_order(std::move(message.order), now);
     has_served_ = true;
     run(now);
   }
 
+  void remove_messages(actor_erasure& erasure, std::int64_t now) {
+    noted_.give_all_back(box_);
+    turns_.give_back_all(fx());
+    turns_.give_back_unknown(fx());
+    turns_.give_back_parked(fx());
+    turns_.end_pause();
+    fail_waiting_callers(erasure, now);
+    erasure.message_count = box_.purge(fx());
+  }
+
+  // No turn may run before the purge, so a long backlog is not read to its end.
+  void fail_waiting_callers(const actor_erasure& erasure, std::int64_t now) {
+    constexpr std::size_t count_max = 1000, pages_max = 64;
+    std::optional<sequence> from{sequence{}};
+    for (std::size_t count = 0, pages = 0; from && count < count_max && pages < pages_max; ++pages) {
+      const auto page = box_.look(*from, count_max - count, reader());
+      for (const auto& one : page.messages) {
+        const auto caller = reply_to_of(one.message->properties()).value_or("");
+        if (!one.waits() || caller == origin_.name || (!caller.empty() && caller == erasure.erased_parent))
+          continue;
+        dead_letter removed{one.at, one.message, death_reason::expired};
+        removed.text = recorded_replies::redacted_reason;
+        turns_.reply_to_dead(removed, fx(), next_, now);
+      }
+      count += page.messages.size();
+      from = page.next;
+    }
+  }
+
   void take_order(std::shared_ptr<actor_command> order, std::int64_t now) {
-    const auto taken = turns_.take_order(order_text{order->what}.as_message(origin_.name), fx(), next_, now);
+    // A worker checks one new state at a time.
+    const bool must_wait = order->change && std::ranges::any_of(pending_orders_, [](const auto& one) {
+                             return one->change != nullptr;
+                           });
+    const auto taken = must_wait ? std::nullopt : turns_.take_order(*order, fx(), next_, now);
     if (!taken) return pending_orders_.push_back(std::move(order));
     if (!*taken) return order->report(*taken);
+    if (order->change && !next_.empty()) expect_messages();
     last_turn_in_ = batches_taken_ + 1;
     replies_.add(std::move(order), last_turn_in_);
   }

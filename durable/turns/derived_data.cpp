@@ -1,9 +1,14 @@
 #include "durable/turns/derived_data.hpp"
 
+#include "access/service_manifest.hpp"
 #include "base/exception_text.hpp"
+#include "broker/node_context.hpp"
+#include "durable/state/list_entry.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/joined_reason.hpp"
 #include "durable/turns/remote_turns.hpp"
+#include "mailbox/message/properties.hpp"
+#include "persist/lmdb/keys.hpp"
 #include "persist/tables/run_index.hpp"
 
 #include <capnp/message.h>
@@ -13,26 +18,52 @@ namespace posthorn {
 
 namespace {
 
-std::optional<actor_entries::value> index_value(const actor_kind& kind, const std::string& name,
-                                                std::span<const std::byte> state,
-                                                const actor_entries& entries, const remote_turns* remote) {
-  const auto failure = [&](const std::string& what) {
-    return turn_error{
-        joined_reason("the index '" + name + "' of the kind '" + kind.name + "' " + what,
-                      "; nothing was changed: fix its function, which must accept every state")};
-  };
-  std::optional<std::string> text;
+turn_error index_failure(const actor_kind& kind, const std::string& name, const std::string& what) {
+  const auto which = is_list_name(name) ? "the list '" + name.substr(1) : "the index '" + name;
+  return turn_error{joined_reason(which + "' of the kind '" + kind.name + "' " + what,
+                                  "; nothing was changed: fix its function, which must accept every state")};
+}
+
+std::optional<std::string> index_text(const actor_kind& kind, const std::string& name,
+                                      std::span<const std::byte> state, const remote_turns* remote) {
   try {
-    text = remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
+    return remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
   } catch (...) {
-    throw failure(joined_reason("threw an exception (" + current_exception_text(), ")"));
+    throw index_failure(kind, name, joined_reason("threw an exception (" + current_exception_text(), ")"));
   }
-  if (!text) return std::nullopt;
-  if (text->size() > actor_entry::key_size_max) {
-    throw failure("returned " + std::to_string(text->size()) + " bytes, and the limit is " +
-                  std::to_string(actor_entry::key_size_max));
+}
+
+actor_entries::value entry_bytes(std::string_view text) {
+  const auto bytes = as_key(text);
+  return {bytes.begin(), bytes.end()};
+}
+
+actor_entries::value index_value(const actor_kind& kind, const std::string& name, const std::string& text,
+                                 const actor_entries& entries) {
+  if (!is_list_name(name)) {
+    if (text.size() <= actor_entry::key_size_max) return entries.index_value(name, text);
+    throw index_failure(kind, name,
+                        "returned " + std::to_string(text.size()) + " bytes, and the limit is " +
+                            std::to_string(actor_entry::key_size_max));
   }
-  return entries.index_value(name, *text);
+  const auto entry = list_entry::read(text);
+  if (!entry) throw index_failure(kind, name, entry.error().text);
+  return entry_bytes(std::string{as_text(entries.index_value(name, entry->value))} +
+                     sort_key_of(entry->sort));
+}
+
+// The clock orders the revisions of an actor that was removed or restored. An older member would not update the entry.
+void add_revision(raw_turn& turn, field_table& to) {
+  const auto& in = turn.context();
+  if (!in.node.members_support_0_5()) return;
+  const std::string key{actor_entry::revision_tag};
+  auto revision = static_cast<std::uint64_t>(turn.now()) * 1000;
+  if (const auto last = in.entries->get(key); last && last->size() == sizeof revision)
+    revision = std::max(revision, big_endian::load<std::uint64_t>(last->data()) + 1);
+  std::string stored;
+  big_endian::append(stored, revision);
+  in.entries->set(key, entry_bytes(stored));
+  to.add("x-revision", field_value::of_long(static_cast<std::int64_t>(revision)));
 }
 
 }  // namespace
@@ -40,31 +71,46 @@ std::optional<actor_entries::value> index_value(const actor_kind& kind, const st
 void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries,
                     const remote_turns* remote) {
   for (const auto& [name, indexer] : kind.indexes) {
-    auto value = index_value(kind, name, state, entries, remote);
+    const auto text = index_text(kind, name, state, remote);
+    auto value = text ? std::optional{index_value(kind, name, *text, entries)} : std::nullopt;
     auto key = actor_entry::index_tag + name;
-    if (entries.get(key) != value) entries.set(std::move(key), std::move(value));
+    const bool has_moved = entries.get(key) != value;
+    if (has_moved) entries.set(std::move(key), std::move(value));
+    if (!is_list_name(name)) continue;
+    auto row = text ? std::optional{entry_bytes(*text)} : std::nullopt;
+    key = actor_entry::row_tag + name;
+    if (has_moved || entries.get(key) != row) entries.set(std::move(key), std::move(row));
   }
 }
 
 void erase_former_indexes(const actor_kind& kind, actor_entries& entries) {
-  for (auto& one : entries.page({actor_entry::index_tag}, {}, SIZE_MAX)) {
-    if (kind.is_workflow && one.key == run_index_key) continue;
-    if (!kind.indexes.contains(one.key.substr(1))) entries.set(std::move(one.key), std::nullopt);
+  for (const char tag : {actor_entry::index_tag, actor_entry::row_tag}) {
+    for (auto& one : entries.page({tag}, {}, SIZE_MAX)) {
+      if (kind.is_workflow && one.key == run_index_key) continue;
+      if (!kind.indexes.contains(one.key.substr(1))) entries.set(std::move(one.key), std::nullopt);
+    }
   }
 }
 
-void publish_change(const actor_kind& kind, std::span<const std::byte> state, raw_turn& turn) {
+void publish_change(const actor_kind& kind, std::span<const std::byte> state, std::uint64_t version,
+                    raw_turn& turn) {
   const auto& feed = kind.changes;
   if (feed.name.empty()) return;
+  field_table headers{{"x-version", field_value::of_long(static_cast<std::int64_t>(version))}};
+  add_revision(turn, headers);
+  if (feed.has_tombstones && turn.forgets()) {
+    headers.add("x-kafka-tombstone", field_value::of_bool(true));
+    return turn.publish_change_raw({feed.type, {}, feed.format}, headers);
+  }
   if (feed.format == body_format::json) {
     const auto text = kind.print_state(state);
-    return turn.publish_change_raw({feed.type, std::as_bytes(std::span{text}), body_format::json});
+    return turn.publish_change_raw({feed.type, std::as_bytes(std::span{text}), body_format::json}, headers);
   }
-  if (!state.empty()) return turn.publish_change_raw({feed.type, state});
+  if (!state.empty()) return turn.publish_change_raw({feed.type, state}, headers);
   capnp::MallocMessageBuilder defaults;
   kind.journal.load_state(defaults, {});
   const auto words = capnp::messageToFlatArray(defaults);
-  turn.publish_change_raw({feed.type, std::as_bytes(std::span{words.begin(), words.size()})});
+  turn.publish_change_raw({feed.type, std::as_bytes(std::span{words.begin(), words.size()})}, headers);
 }
 
 bool changed_directly(const actor_kind& kind, raw_turn& turn) {

@@ -16,7 +16,8 @@ void update_indexes(const actor_kind& kind, std::span<const std::byte> state, ac
 void erase_former_indexes(const actor_kind& kind, actor_entries& entries);
 
 // `state` is empty for an actor that is being forgotten.
-void publish_change(const actor_kind& kind, std::span<const std::byte> state, raw_turn& turn);
+void publish_change(const actor_kind& kind, std::span<const std::byte> state, std::uint64_t version,
+                    raw_turn& turn);
 
 // Returns true if the turn's events do not lead to its new state.
 [[nodiscard]] bool changed_directly(const actor_kind& kind, raw_turn& turn);

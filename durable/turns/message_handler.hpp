@@ -25,6 +25,8 @@ namespace posthorn {
 
 class local_calls;
 class remote_turns;
+struct actor_erasure;
+struct state_change;
 
 // A turn may ask about this beside its message.
 struct occasion {
@@ -39,7 +41,9 @@ struct occasion {
   std::shared_ptr<const topology>* where = nullptr;
   const mailbox* box = nullptr;            // null unless the message is in it
   const ring<delivery>* behind = nullptr;  // the messages whose turns follow; may be null
-  std::string_view crash{};  // says how a run's code has crashed the node on this message, if it has
+  std::string_view crash{};          // says how a run's code has crashed the node on this message, if it has
+  state_change* change = nullptr;    // of the command `put`
+  actor_erasure* erasure = nullptr;  // of the commands `find_family` and `erase`
 };
 
 class message_handler {
@@ -69,7 +73,8 @@ public:
     std::int64_t retry_delay = 0;            // milliseconds; 0: the mailbox's rules decide
     bool may_offer = false;                  // The turn has ended a step's call: see result_offers.hpp.
     const std::type_info* thrown = nullptr;  // is set if a handler in this process has thrown
-    bool is_postponed = false;               // It has failed with `turn_postponed`.
+    bool is_postponed = false;    // It has failed with `turn_postponed`, or a command for a passing reason.
+    bool is_delay_named = false;  // The code of a call has chosen `retry_delay`, so a restart keeps it.
   };
 
   virtual ~message_handler() = default;
@@ -103,6 +108,8 @@ public:
   [[nodiscard]] bool uses_workers() const { return remote() != nullptr || has_calls_in_workers(); }
   // Undoes `prepare` for a call that waits for a worker. Returns false for any other message.
   virtual bool withdraw(const delivery&) { return false; }
+  // Returns the calls that were cancelled while they waited for a retry, each of them once.
+  virtual std::vector<sequence> take_cancelled() { return {}; }
   // Takes over a new release of the kind. Returns false if there is none.
   virtual bool update_kind() { return false; }
   // Returns true if the kind has changed in a way that needs a new handler, as when it moves into the node's program.

@@ -136,7 +136,8 @@ std::string node_turn::idempotency_key() const {
 
 envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, const typed_message& m,
                              const extras& with) const {
-  check_message(exchange, key, m);
+  // A tombstone has no body.
+  if (!with.is_change || !m.body.empty()) check_message(exchange, key, m);
   const auto expiration =
       with.expiration.count() != 0 ? std::to_string(with.expiration.count()) : std::string{};
   property_views properties{.content_type = m.format == body_format::json ? json_content : capnp_content,
@@ -240,15 +241,16 @@ void node_turn::publish_raw(std::string_view exchange, std::string_view key, con
   deliver(make(exchange, key, m, {}), false, key);
 }
 
-void node_turn::publish_change_raw(const typed_message& state) {
+void node_turn::publish_change_raw(const typed_message& state, const field_table& headers) {
+  const extras with{.is_change = true, .headers = &headers};
   const auto& feed = p_.kind.changes.name;
   if (p_.where.find_exchange(feed) != nullptr)
-    return deliver(make(feed, p_.name, state, {.is_change = true}), false, p_.name);
+    return deliver(make(feed, p_.name, state, with), false, p_.name);
   if (p_.where.find_queue(feed) == nullptr) {
     throw turn_error{"the kind '" + p_.kind.name + "' sends its changes to '" + feed +
                      "', which is neither an exchange nor a queue: declare it"};
   }
-  deliver(make("", feed, state, {.is_change = true}), true, feed);
+  deliver(make("", feed, state, with), true, feed);
 }
 
 void node_turn::remind_step(std::string_view reminder, std::chrono::milliseconds after,

@@ -2,6 +2,7 @@
 
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -147,6 +148,27 @@ void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {
   set_timer(to, now);
 }
 
+std::vector<recorded_reply> recorded_replies::redact(std::string& position, atomic_writes& to,
+                                                     std::int64_t now) {
+  const auto body = '"' + std::string{redacted_reason} + '"';
+  const auto page = entries_.page({expiry_tag}, position, expired_at_once_max);
+  position = page.size() < expired_at_once_max ? "" : page.back().key + '\0';
+  std::vector<recorded_reply> out;
+  for (const auto& one : page) {
+    const auto key = one.key.substr(expiry_prefix_size);
+    auto record = find(key);
+    // Such a record has the numbers of a sender, or no content at all.
+    if (!record || (record->request == 0 && (record->type == requests::done_type || record->body == body)))
+      continue;
+    // The hash of the request would let a reader of the disk test guesses of its body.
+    put(key, {.type = std::string{error_reply_type}, .body = body, .expires_at = record->expires_at}, to, now,
+        std::max<std::int64_t>(record->expires_at - now, 1));
+    record->body = std::string{};
+    out.push_back(std::move(*record));
+  }
+  return out;
+}
+
 void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
   const auto first = first_expiry();
   if (!first) return;
@@ -159,6 +181,15 @@ std::optional<std::int64_t> recorded_replies::first_expiry() const {
   if (std::exchange(knows_first_, true)) return first_;
   const auto first = entries_.page({expiry_tag}, {}, 1);
   return first_ = first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
+}
+
+bool is_known_conflict(node_context& node, const envelope& message) {
+  const auto key = requests::options::of(message.properties()).key;
+  if (key.empty() || !message.exchange().empty() || !node.durable->knows(message.routing_key())) return false;
+  const auto path = actor_directory::path_of(message.routing_key());
+  actor_entries entries{node, path};
+  const auto record = recorded_replies{entries, path}.find(key);
+  return record && record->expires_at > node.now() && record->conflicts_with(message);
 }
 
 }  // namespace posthorn

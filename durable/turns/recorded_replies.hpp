@@ -20,6 +20,8 @@ namespace posthorn {
 
 struct recorded_reply {
   static constexpr std::size_t waiting_max = 16;
+  static constexpr std::string_view conflict_reason =
+      "the idempotency key was already used for another message";
 
   std::uint64_t request = 0;  // a hash of its type and body; 0 if unknown
   std::string type{};         // empty until the actor has replied
@@ -30,6 +32,9 @@ struct recorded_reply {
 
   [[nodiscard]] static recorded_reply of(const recent_replies::reply& line);
   [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
+  [[nodiscard]] bool conflicts_with(const envelope& next) const {
+    return request != 0 && request != hash_of(next);
+  }
   void set_reply(const envelope& reply);
   // Beyond `waiting_max`, the caller who came first is dropped.
   void add_waiting(reply_address caller);
@@ -38,6 +43,8 @@ struct recorded_reply {
 class recorded_replies {
 public:
   static constexpr std::string_view timer_name = "posthorn.keys";
+  static constexpr std::string_view redacted_reason =
+      "the actor was forgotten with all traces, so this request has no reply, and does not run again";
   // A request may wait this long for its deferred reply.
   static constexpr std::chrono::milliseconds pending_retention = std::chrono::days{30};
 
@@ -53,6 +60,9 @@ public:
   bool erase(std::string_view key, atomic_writes& to);
   // Erases a batch of expired records, and sets the timer for the next.
   void erase_expired(atomic_writes& to, std::int64_t now);
+  // Replaces a batch of replies with an error, and advances `position`, which is empty before the first batch and after the
+  // last. Returns the records as they were, without their bodies.
+  std::vector<recorded_reply> redact(std::string& position, atomic_writes& to, std::int64_t now);
   // Sets the timer again, after all timers of the actor were cancelled.
   void set_timer(atomic_writes& to, std::int64_t now) const;
   [[nodiscard]] bool empty() const { return !first_expiry(); }
@@ -68,5 +78,9 @@ private:
   mutable bool knows_first_ = false;
   bool may_first_be_early_ = false;  // A record was renewed, and may have been the first.
 };
+
+// Returns true if this node's store shows that the receiver has recorded the message's private key for another message. It
+// needs no turn, but misses the messages that still wait for theirs. Any thread may call it.
+[[nodiscard]] bool is_known_conflict(node_context& node, const envelope& message);
 
 }  // namespace posthorn

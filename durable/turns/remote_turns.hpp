@@ -10,10 +10,9 @@
 #include "durable/scheduler/sleeper.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/turn.hpp"
+#include "persist/tables/actor_records.hpp"
 
 namespace posthorn {
-
-struct actor_state;
 
 // A turn throws this if it has to wait. It is no std::exception, so that no handler of errors takes it.
 struct turn_waits {
@@ -63,6 +62,7 @@ public:
     state is = state::ready;
     std::string why{};
     std::int64_t retry_delay = 0;  // A failed handler has asked for it.
+    bool is_temporary = false;     // It has failed for lack of a suitable worker.
   };
   // What the messages of the actor wait for.
   struct wait {
@@ -105,7 +105,15 @@ public:
 
   // Prepares the index values of the current state.
   [[nodiscard]] virtual readiness prepare_indexes() { return {}; }
-  // These three read the result that was prepared last.
+  // Has a worker migrate and check a state that is to replace the current one. Another candidate ends the earlier check.
+  [[nodiscard]] virtual readiness prepare_check(const std::shared_ptr<const actor_state>& /*candidate*/) {
+    return {};
+  }
+  // Drops all that was computed from the former state.
+  virtual void on_state_replaced() {}
+  // These five read the result that was prepared last. The first returns the state from which its index values were made.
+  [[nodiscard]] virtual actor_state prepared_state() const { return {}; }
+  [[nodiscard]] virtual std::vector<std::string> ignored_fields() const { return {}; }
   [[nodiscard]] virtual std::optional<std::string> index_value(const std::string&) const {
     return std::nullopt;
   }

@@ -265,7 +265,7 @@ public:
   void send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
                bool must_exist = false, std::string_view to = {});
   // These two are for those who run turns.
-  virtual void publish_change_raw(const typed_message& state);
+  virtual void publish_change_raw(const typed_message& state, const field_table& headers);
   void reply_error(const std::string& why);
 
   // How the kind applies an event of this type; `name` is for the error.

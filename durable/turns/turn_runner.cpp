@@ -7,6 +7,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
+#include "durable/kinds/actor_command.hpp"
 #include "durable/turns/local_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
@@ -330,6 +331,7 @@ turn_runner::turn_end turn_runner::end_offered_turn(outgoing& sent, message_hand
 }
 
 void turn_runner::take_due_work(effects& fx, outgoing& to, std::int64_t now) {
+  for (const auto at : handler_->take_cancelled()) box_.restore_retry(at, now, nullptr);
   for (;;) {
     outgoing sent;
     auto answer = handler_->take_due_work(sent, {now, stashed_, &timers_});
@@ -343,18 +345,24 @@ void turn_runner::save(outgoing& to) {
     handler_->save(to, {port_.last_sequence.load(std::memory_order_relaxed)});
 }
 
-std::optional<result<void>> turn_runner::take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+std::optional<result<void>> turn_runner::take_order(const actor_command& order, effects& fx, outgoing& to,
                                                     std::int64_t now) {
   delivery message;
   message.to = own_;
-  message.message = order;
+  message.message = order_text{order.what}.as_message(port_.origin->name);
   outgoing sent;
-  auto answer = run(message, sent, {now, stashed_, &timers_});
+  auto answer = run(message, sent,
+                    {.now = now,
+                     .stashed = stashed_,
+                     .timers = &timers_,
+                     .change = order.change.get(),
+                     .erasure = order.erasure.get()});
   if (answer.what == message_handler::verdict::pending) return std::nullopt;
   is_pending_ = false;
-  if (answer.what != message_handler::verdict::done) return refused(answer.why);
-  if (answer.is_forgotten && std::exchange(unable_, false))
-    node_.problems.end(problem_kind::unable, port_.path);
+  if (answer.what != message_handler::verdict::done)
+    return answer.is_postponed ? overloaded(answer.why) : refused(answer.why);
+  const bool has_new_state = answer.is_forgotten || (order.change && answer.changed);
+  if (has_new_state && std::exchange(unable_, false)) node_.problems.end(problem_kind::unable, port_.path);
   carry_out(std::move(sent), answer, to, fx);
   save(to);
   return result<void>{};
@@ -470,6 +478,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   if (answer.is_last_attempt) {
     box_.give_up(own_, which, fx, blame::yes);
   } else if (answer.retry_delay != 0 && handler_->prepares()) {
+    if (answer.is_delay_named) box_.modify(own_, which, {.due = now + answer.retry_delay});
     box_.retry_at(own_, which, now + answer.retry_delay);
   } else {
     if (answer.retry_delay != 0 && !keeps_order) box_.modify(own_, which, {.due = now + answer.retry_delay});

@@ -36,6 +36,8 @@
 
 namespace posthorn {
 
+class actor_command;
+
 class turn_runner {
 public:
   // The ticks that make the mailbox's actor look for turns again.
@@ -91,6 +93,8 @@ public:
   void give_back_all(effects& fx);
   // The same for those whose type nobody knows.
   void give_back_unknown(effects& fx);
+  // The same for those that wait for a worker or a thread.
+  void give_back_parked(effects& fx) { box_.release(parked_, fx, blame::no); }
   // No turn runs before this time.
   [[nodiscard]] std::int64_t pause_end() const noexcept { return from_; }
   // The next turn does not wait because of the last failure.
@@ -106,7 +110,7 @@ public:
   }
   // Runs an order of durable/kinds/actor_command.hpp as a turn, even while the actor cannot handle messages.
   // Returns nullopt if it waits for a worker, and has to be repeated.
-  [[nodiscard]] std::optional<result<void>> take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+  [[nodiscard]] std::optional<result<void>> take_order(const actor_command& order, effects& fx, outgoing& to,
                                                        std::int64_t now);
   [[nodiscard]] message_handler& handler() const noexcept { return *handler_; }
   [[nodiscard]] bool is_able() const noexcept { return !unable_; }

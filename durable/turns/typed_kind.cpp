@@ -38,6 +38,9 @@ actor_kind::printer json_printer(capnp::StructSchema schema) {
 void set_state_schema(actor_kind& kind, capnp::StructSchema state) {
   kind.state_type = state.getProto().getId();
   kind.print_state = json_printer(state);
+  kind.parse_state = [state](std::span<const std::byte> json) {
+    return flat_body(state, json, body_format::json);
+  };
   kind.journal.load_state = [state](capnp::MessageBuilder& to, std::span<const std::byte> stored) {
     load_struct(state, to, stored);
   };

@@ -23,6 +23,8 @@
 
 namespace posthorn {
 
+struct actor_erasure;
+
 struct open_wait {
   std::string peer{};  // the other actor
   std::string correlation{};
@@ -55,6 +57,8 @@ public:
   virtual void on_answer(raw_turn& turn, const open_wait& wait, request_state state) const = 0;
   // An operator forgets the actor with this turn. Only the turn's messages take effect. Returns true if it needs another turn.
   virtual bool on_forget(raw_turn& /*turn*/) const { return false; }
+  // Sets the parent and the children of a run.
+  virtual void find_family(raw_turn& /*turn*/, actor_erasure& /*into*/) const {}
 };
 
 namespace wait_checks {

@@ -67,10 +67,14 @@ void condition_wait::set_limit(std::chrono::milliseconds time) {
   timer_ = std::make_shared<step_wait>(step_spec{.kind = step_kind::sleep, .limit = time});
 }
 
+// Other code that is ready may still change the predicate, so this does not evaluate it.
 void condition_wait::start(execution& run) {
-  if (try_end(run)) return;
+  awaits_timer_ = false;
   run.watch_condition(std::static_pointer_cast<condition_wait>(shared_from_this()));
-  if (timer_) run.await(*this, timer_);
+}
+
+void condition_wait::start_timer(execution& run) {
+  if (timer_ && !std::exchange(awaits_timer_, true)) run.await(*this, timer_);
 }
 
 bool condition_wait::try_end(execution& run) {
@@ -109,10 +113,30 @@ bool execution::evaluate(const std::function<bool()>& predicate) {
 // The code of one condition runs before the next is evaluated, because it may make that false again.
 bool execution::release_condition() {
   std::erase_if(conditions_, [](const auto& weak) { return weak.expired() || weak.lock()->has_ended(); });
-  for (const auto& weak : conditions_) {
-    if (const auto one = weak.lock(); one && one->try_end(*this)) return true;
+  if (conditions_.empty()) return false;
+  // The node ends a sleep of no time after it has delivered the signals that the run already has.
+  std::shared_ptr<step_wait> sleep;
+  bool is_catching_up = false;
+  for (const auto& weak : signal_loops_) {
+    const auto loop = weak.lock();
+    if (!loop || loop->has_ended()) continue;
+    if (!loop->catch_up && !sleep) {
+      sleep = std::make_shared<step_wait>(step_spec{step_kind::sleep}, loop->line);
+      sleep->is_awaited_ = sleep->is_used_ = sleep->has_started_ = true;
+      open(sleep);
+    }
+    if (!loop->catch_up) loop->catch_up = sleep;
+    is_catching_up = is_catching_up || !loop->catch_up->has_ended();
   }
-  if (!conditions_.empty() && next_ == history_.size() && open_.size() == open_.count(cancel_step_))
+  if (is_catching_up) return false;
+  for (const auto& weak : conditions_) {
+    const auto one = weak.lock();
+    if (!one) continue;
+    if (one->try_end(*this)) return true;
+    one->start_timer(*this);
+  }
+  if (!ready_.empty()) return true;
+  if (next_ == history_.size() && open_.size() == open_.count(cancel_step_))
     stop_later(
         "its code waits for a condition that nothing can change: add a signal handler, or give the "
         "condition a timeout");

@@ -19,6 +19,8 @@ public:
 
   const step_spec spec;
   const source_line line;
+  // The sleep that ends when the earlier signals have arrived. It is null until a condition needs it.
+  std::shared_ptr<step_wait> catch_up;
 
 private:
   void start(execution& run) override;
@@ -38,6 +40,8 @@ public:
   void set_limit(std::chrono::milliseconds time);
   // Ends the wait if the predicate holds or throws, and then returns true.
   bool try_end(execution& run);
+  // Does nothing if the timer runs, or if there is none.
+  void start_timer(execution& run);
 
 private:
   void start(execution& run) override;
@@ -48,6 +52,7 @@ private:
 
   const std::function<bool()> predicate_;
   std::shared_ptr<step_wait> timer_;
+  bool awaits_timer_ = false;
 };
 
 }  // namespace posthorn::workflows

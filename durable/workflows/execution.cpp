@@ -527,7 +527,12 @@ std::string execution::mismatch(const std::string& code_does) const {
                             ? step_in_words(entry.spec) + " as " + step
                         : entry.outcome.end == step_end::withdrawn ? "the withdrawal of " + step
                                                                    : "the end of " + step;
-  return "its history has " + recorded + ", where the code " + code_does;
+  const bool is_at_sleep = code_does == "has sleep" || (entry.what == history_entry::event::started &&
+                                                        entry.spec.kind == step_kind::sleep);
+  return "its history has " + recorded + ", where the code " + code_does +
+         (is_at_sleep && !conditions_.empty()
+              ? ". The timeout of a condition is a sleep: add or remove one only behind `w.version`"
+              : "");
 }
 
 }  // namespace posthorn::workflows

@@ -3,6 +3,8 @@
 #include "base/readable_text.hpp"
 #include "durable/controls/limits/permits.hpp"
 #include "durable/encoding/flat_records.hpp"
+#include "durable/state/actor_erasure.hpp"
+#include "durable/turns/message_handler.hpp"
 #include "durable/turns/wait_checks.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_steps.hpp"
@@ -33,6 +35,7 @@ void cancel_open_steps(raw_turn& turn, run_history& history) {
   for (const auto& step : states_of(entries)) {
     const auto& start = *step.start;
     if (!step.is_open() || start.spec.is_function()) continue;
+    if (start.spec.kind == step_kind::child && turn.context().when.erasure != nullptr) continue;
     try_release(turn, [&] {
       steps.end({history_entry::event::ended, start.step, turn.now(), start.spec, {step_end::withdrawn}});
     });
@@ -42,7 +45,9 @@ void cancel_open_steps(raw_turn& turn, run_history& history) {
 void fail_callers(raw_turn& turn, run_history& history) {
   const auto fail = [&turn,
                      why = "the run " + in_quotes(turn.self()) + " was forgotten"](const std::string& text) {
-    if (const auto caller = reply_address::parse(text))
+    const auto* const erasure = turn.context().when.erasure;
+    if (const auto caller = reply_address::parse(text);
+        caller && !(erasure != nullptr && caller->to == erasure->erased_parent))
       try_release(turn, [&] { turn.reply_error(*caller, why, raw_turn::reply_way::deferred); });
   };
   for (const auto& caller : history.record.callers) fail(caller);
@@ -59,6 +64,16 @@ void release_run(raw_turn& turn) {
   if (history.record.state != run_state::none && !history.record.has_ended())
     try_release(turn, [&] { cancel_open_steps(turn, history); });
   fail_callers(turn, history);
+}
+
+void find_run_family(raw_turn& turn, actor_erasure& into) {
+  run_history history{turn};
+  into.parent = history.record.parent;
+  const run_steps steps{turn, history};
+  for (const auto& entry : history.read()) {
+    if (entry.what == history_entry::event::started && entry.spec.kind == step_kind::child)
+      into.children.push_back(steps.receiver_of(entry.spec));
+  }
 }
 
 }  // namespace posthorn::workflows

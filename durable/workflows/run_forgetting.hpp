@@ -5,11 +5,14 @@
 
 namespace posthorn {
 class raw_turn;
+struct actor_erasure;
 }  // namespace posthorn
 
 namespace posthorn::workflows {
 
 // Leaves the run's call limits, cancels its open calls and children, and fails its callers. No compensation runs.
+// An erasure notifies neither the children nor a parent that it erases, because they would run their code.
 void release_run(raw_turn& turn);
+void find_run_family(raw_turn& turn, actor_erasure& into);
 
 }  // namespace posthorn::workflows

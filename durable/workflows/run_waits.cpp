@@ -163,6 +163,8 @@ public:
     release_run(turn);
     return false;
   }
+
+  void find_family(raw_turn& turn, actor_erasure& into) const override { find_run_family(turn, into); }
 };
 
 }  // namespace

@@ -522,14 +522,26 @@ past_deliveries mailbox::deliveries_so_far() const {
   return out;
 }
 
+// A message that is already waiting gets the new time. Only other messages need `read`.
 void mailbox::restore_retry(sequence at, std::int64_t due, const store_reader& read) {
+  if (book_ && book_->parked.contains(at)) {
+    auto& waiting = book_->parked.at(at);
+    if (waiting.dead) return;
+    book_->wakes.erase({std::exchange(waiting.due, due), at});
+    book_->wakes.emplace(due, at);
+    return;
+  }
+  if (!read) return;
   constexpr consumer_id nobody{};
   const sequence_range which[] = {{at, at}};
   claim(nobody, which, read, /*now=*/0);
   const auto found = holders_.find(nobody);
   if (found == holders_.end()) return;
-  take_held(*found->second, which, left::unanswered,
-            [&](entry& e) { park({.e = std::move(e), .due = due}); });
+  take_held(*found->second, which, left::unanswered, [&](entry& e) {
+    // The record of an orderly stop must not lose a time that the store has.
+    if (e.counted) set_modification(at, {modification_of(at).annotations, due});
+    park({.e = std::move(e), .due = due});
+  });
   after_taking(*found->second);
 }
 

@@ -11,6 +11,7 @@
 #include "management/api/durable/run_searches.hpp"
 #include "management/api/durable/schedules.hpp"
 #include "management/api/durable/services.hpp"
+#include "management/api/durable/stored_states.hpp"
 #include "management/api/monitoring/flow.hpp"
 #include "management/api/monitoring/history.hpp"
 #include "management/api/topics/consumer_groups.hpp"
@@ -238,6 +239,13 @@ constexpr route table[] = {
   {"DELETE", "/api/services/{service}",            known_operators,      delete_stored_service, body_rule::none},
   {"POST",   "/api/services/{service}/use",        known_operators,      use_service_release},
   {"GET",    "/api/workers",                       known_operators,      list_workers},
+
+  {"GET",    "/api/states/list",                   applications,         list_states},
+  {"GET",    "/api/states/count",                  applications,         count_states},
+  {"POST",   "/api/states/export",                 any_tag,              export_states,      body_rule::large},
+  {"POST",   "/api/states/import",                 any_tag,              import_states,      body_rule::large},
+  {"POST",   "/api/states/migrate",                any_tag,              migrate_states},
+  {"POST",   "/api/states/republish",              any_tag,              republish_states},
 
   {"GET",    "/api/runs",                          applications,         search_workflow_runs},
   {"GET",    "/api/runs/count",                    applications,         count_workflow_runs},

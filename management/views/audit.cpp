@@ -37,9 +37,10 @@ std::string audited_fields(const request& asked) {
     if (given->contains(name)) out[name] = "(not shown)";
   }
   for (const auto* name :
-       {"name",     "tags",     "users",      "configure", "write",   "read",        "exchange", "pattern",
-        "apply-to", "priority", "definition", "type",      "durable", "routing_key", "ackmode",  "count",
-        "tracing",  "node",     "release",    "step",      "confirm", "reuse"}) {
+       {"name",    "tags",     "users",    "configure",  "write",   "read",    "exchange",
+        "pattern", "apply-to", "priority", "definition", "type",    "durable", "routing_key",
+        "ackmode", "count",    "tracing",  "node",       "release", "step",    "confirm",
+        "reuse",   "prefix",   "replace",  "dryRun",     "reason"}) {
     const auto* const value = given->if_contains(name);
     if (value == nullptr) continue;
     // A list of objects, as the users in a file of definitions, may hold passwords.

@@ -220,7 +220,7 @@ std::string help_of_added(const added_setting& row, const program_description& p
 
 std::string help_of_service(bool is_whole, const program_description& program) {
   std::string out = "Options of the service:\n";
-  out += daemon_help_line("--check URL|FILE", "check that the open runs can go on, and exit");
+  out += daemon_help_line("--check URL|FILE", "check the open runs and the stored states, and exit");
   out += daemon_help_line("--worker [URL]", "run as a worker of these nodes (POSTHORN_URL)");
   for (const auto& row : program.added) {
     if (is_whole || row.table == app_table_name) out += help_of_added(row, program);

@@ -47,9 +47,9 @@ void actor_reader::keep(const std::shared_ptr<recent_actors>& recent) {
 }
 
 // `stored(count)` reads the first records of the tables. It is repeated with a higher count if too many are hidden.
-template <class Stored, class IsHidden, class Logged, class Key>
-auto actor_reader::merged(std::size_t count_max, Stored stored, IsHidden is_hidden, Logged logged,
-                          Key key) const {
+template <class Stored, class IsHidden, class Logged, class Key, class Order>
+auto actor_reader::merged(std::size_t count_max, Stored stored, IsHidden is_hidden, Logged logged, Key key,
+                          Order order) const {
   for (auto count = count_max;; count *= 4) {
     auto found = stored(count);
     if (!found || !recent_) return found;
@@ -61,7 +61,7 @@ auto actor_reader::merged(std::size_t count_max, Stored stored, IsHidden is_hidd
     lock.unlock();
     const auto middle = found->insert(found->end(), std::make_move_iterator(added.begin()),
                                       std::make_move_iterator(added.end()));
-    std::ranges::inplace_merge(*found, middle, {}, key);
+    std::ranges::inplace_merge(*found, middle, order, key);
     found->resize(std::min(found->size(), count_max));
     return found;
   }
@@ -145,6 +145,21 @@ result<std::vector<std::string>> actor_reader::select(const actor_selection& whi
   return merged(
       which.count_max, stored, is_hidden, [&] { return recent_->select(which, with_forgotten); },
       std::identity{});
+}
+
+result<std::vector<std::string>> actor_reader::scan_index(const index_scan& scan) const {
+  const auto stored = [&](std::size_t count) {
+    auto page = scan;
+    page.count_max = count;
+    return tables_.entries().positions_in_index(txn_.get(), page);
+  };
+  const auto is_hidden = [&, key = actor_entry::index_tag + scan.index](const std::string& position) {
+    const auto* const actor = recent_->find(scan.prefix + position.substr(scan.sort_key_size));
+    return actor != nullptr && actor->hides_entry(key);
+  };
+  return merged(
+      scan.count_max, stored, is_hidden, [&] { return recent_->scan_index(scan); }, std::identity{},
+      [&scan](const std::string& a, const std::string& b) { return scan.precedes(a, b); });
 }
 
 result<run_scan_end> actor_reader::scan_runs(const run_scan& scan) const {

@@ -9,6 +9,7 @@
 #include "persist/tables/run_index.hpp"
 #include "persist/tables/store_tables.hpp"
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -39,6 +40,7 @@ public:
   // These read all actors.
   [[nodiscard]] result<std::vector<std::string>> select(const actor_selection& which,
                                                         bool with_forgotten) const;
+  [[nodiscard]] result<std::vector<std::string>> scan_index(const index_scan& scan) const;
   [[nodiscard]] result<run_scan_end> scan_runs(const run_scan& scan) const;
   [[nodiscard]] result<mailbox_id> last_mailbox(mailbox_id below) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,
@@ -52,8 +54,9 @@ private:
 
   void keep(const std::shared_ptr<recent_actors>& recent);
   [[nodiscard]] result<std::vector<actor_entry>> kept_entries(const entry_range& which) const;
-  template <class Stored, class IsHidden, class Logged, class Key>
-  auto merged(std::size_t count_max, Stored stored, IsHidden is_hidden, Logged logged, Key key) const;
+  template <class Stored, class IsHidden, class Logged, class Key, class Order = std::ranges::less>
+  auto merged(std::size_t count_max, Stored stored, IsHidden is_hidden, Logged logged, Key key,
+              Order order = {}) const;
 
   const actor_tables& tables_;
   std::mutex& mutex_;

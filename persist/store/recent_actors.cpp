@@ -274,4 +274,23 @@ std::vector<std::string> recent_actors::select(const actor_selection& which, boo
   return {found.begin(), end};
 }
 
+std::vector<std::string> recent_actors::scan_index(const index_scan& scan) const {
+  const auto key = actor_entry::index_tag + scan.index;
+  std::vector<std::string> out;
+  for (const auto& [path, actor] : actors_) {
+    const auto entry = path.starts_with(scan.prefix) ? actor.entries.find(key) : actor.entries.end();
+    if (entry == actor.entries.end()) continue;
+    const auto value = as_text(entry->second);
+    if (value.size() != scan.value.size() + scan.sort_key_size || !value.starts_with(scan.value)) continue;
+    auto position = std::string{value.substr(scan.value.size())}.append(path, scan.prefix.size());
+    if (scan.covers(position)) out.push_back(std::move(position));
+  }
+  count_skipped(actors_.size());
+  const auto end = out.begin() + static_cast<std::ptrdiff_t>(std::min(out.size(), scan.count_max));
+  std::partial_sort(out.begin(), end, out.end(),
+                    [&scan](const auto& a, const auto& b) { return scan.precedes(a, b); });
+  out.erase(end, out.end());
+  return out;
+}
+
 }  // namespace posthorn

@@ -94,6 +94,7 @@ public:
   [[nodiscard]] std::vector<timer_record> timers_due(std::int64_t until, std::size_t count_max,
                                                      std::int64_t from, std::string_view from_path) const;
   [[nodiscard]] std::vector<std::string> select(const actor_selection& which, bool with_forgotten) const;
+  [[nodiscard]] std::vector<std::string> scan_index(const index_scan& scan) const;
 
 private:
   struct is_due_earlier {

@@ -103,6 +103,8 @@ struct actor_event {
 struct actor_entry {
   // A key is one of these two bytes and a name. That of a map continues with a zero byte and the map's key.
   static constexpr char index_tag = 'i', map_tag = 'm';
+  // The first comes before the name of a sorted list. The second is the whole key of the change feed's last revision.
+  static constexpr char row_tag = 'l', revision_tag = 'v';
   // In bytes. `key_size_max` limits the keys of maps and the values of indexes.
   static constexpr std::size_t name_size_max = 32, key_size_max = 200;
 
@@ -128,6 +130,24 @@ struct actor_selection {
   // If an index is named, `prefix` must contain the whole kind and its '/'.
   std::string index{}, value{};
   std::function<bool(std::string_view)> accepts{};  // gets a path; null accepts all
+};
+
+// Selects a range of an index. The *position* of an actor is its sort key, if the index has them, and then its id.
+struct index_scan {
+  std::string prefix{};  // the path of the kind, with its '/'
+  std::string index{}, value{};
+  std::size_t sort_key_size = 0;  // An actor's entry has this many bytes after `value`.
+  std::string from{}, before{};   // positions; an empty one is no bound
+  bool is_descending = false;
+  std::size_t count_max = 100;
+
+  [[nodiscard]] bool covers(std::string_view position) const noexcept {
+    return position >= from && (before.empty() || position < before);
+  }
+  // Returns true if `a` comes first.
+  [[nodiscard]] bool precedes(std::string_view a, std::string_view b) const noexcept {
+    return is_descending ? b < a : a < b;
+  }
 };
 
 // How far an actor's mailbox was used by a turn that leaves the stored state as it is. The actor is known already.

@@ -174,4 +174,30 @@ result<std::vector<std::string>> entry_tables::paths_in_index(MDB_txn* txn,
   return out;
 }
 
+result<std::vector<std::string>> entry_tables::positions_in_index(MDB_txn* txn,
+                                                                  const index_scan& scan) const {
+  std::vector<std::string> out;
+  const auto padded = scan.value + std::string(scan.sort_key_size, '\0');
+  const auto value = as_key(padded);
+  auto head = index_row_key(scan.prefix, {actor_entry::index_tag + scan.index, {value.begin(), value.end()}});
+  head.resize(head.size() - scan.sort_key_size);
+  auto rows = cursor::open(txn, indexes_);
+  if (!rows) return rows.error();
+  // No sort key begins with eight of these bytes, because that would be a NaN.
+  const auto last = scan.before.empty() ? std::string(scan.sort_key_size, '\xff') : scan.before;
+  expects(!scan.is_descending || scan.sort_key_size != 0, "only a sorted list is read backwards");
+  auto item = rows->seek(as_key(head + (scan.is_descending ? last : scan.from)));
+  if (item && scan.is_descending) item = *item ? rows->previous() : rows->last();
+  for (; item && *item && out.size() < scan.count_max;
+       item = scan.is_descending ? rows->previous() : rows->next()) {
+    const auto key = as_text((*item)->key);
+    if (!key.starts_with(head) || !scan.covers(key.substr(head.size()))) break;
+    if (const auto r = read_plain_record((*item)->value, seed_of_key((*item)->key)); !r)
+      return corrupted_by("a row of the index '" + scan.index + "': ", r.error());
+    out.emplace_back(key.substr(head.size()));
+  }
+  if (!item) return item.error();
+  return out;
+}
+
 }  // namespace posthorn

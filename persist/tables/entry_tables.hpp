@@ -42,6 +42,8 @@ public:
   [[nodiscard]] result<std::size_t> count(MDB_txn* txn, const entry_range& which) const;
   [[nodiscard]] result<std::vector<std::string>> paths_in_index(MDB_txn* txn,
                                                                 const actor_selection& which) const;
+  [[nodiscard]] result<std::vector<std::string>> positions_in_index(MDB_txn* txn,
+                                                                    const index_scan& scan) const;
   [[nodiscard]] table_id indexes() const noexcept { return indexes_; }
 
 private:

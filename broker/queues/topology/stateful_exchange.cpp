@@ -5,6 +5,7 @@
 #include "base/fault_injection.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/replication.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/queues/clients/queue_peers.hpp"
 #include "broker/queues/loading/mailbox_scan.hpp"
 #include "broker/queues/port_factory.hpp"
@@ -25,6 +26,7 @@
 #include "persist/tables/seen_table.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <deque>
 #include <iterator>
 #include <limits>
@@ -79,18 +81,56 @@ std::optional<deduplication_rules> rules_of(const exchange_definition& exchange)
   return valid != nullptr ? *valid : std::nullopt;
 }
 
+// The scheduler remembers this many delayed sends, each until it is due.
+constexpr deduplication_rules scheduler_deduplication{.size_max = 100'000, .on_disk = true};
+
+// An actor would handle only one copy of a repeated send, but a second copy would arrive after the first was cancelled.
+// Returns nullopt unless the message is such a send. Its body is part of the key, because a conflict must reach the actor.
+std::optional<deduplication_key> key_of_delayed_send(const node_context& node, const envelope& message) {
+  const auto properties = message.properties();
+  if (!message.exchange().empty() || !is_scheduled(properties) || reply_to_of(properties) ||
+      !node.durable->knows(message.routing_key()) || !node.members_support_0_5())
+    return std::nullopt;
+  const auto headers = decode_table(headers_of(properties));
+  if (!headers) return std::nullopt;
+  field_table identity;
+  for (const std::string_view name :
+       {requests::key_header, std::string_view{"x-once-sender"}, std::string_view{"x-once-number"}}) {
+    if (const auto* const value = headers->find(name)) identity.add(std::string{name}, *value);
+    if (name == requests::key_header && !identity.empty()) break;
+  }
+  if (identity.empty()) return std::nullopt;
+  identity.add("to", field_value::of_string(message.routing_key()));
+  identity.add("type", field_value::of_string(text_property(properties, property::type).value_or("")));
+  std::string head;
+  encode_table(identity, head);
+  const auto digest = requests::scoped_digest(
+      head, {reinterpret_cast<const char*>(message.body().data()), message.body().size()});
+  constexpr int base = 16;
+  constexpr std::size_t digit_count = 16;
+  deduplication_key out;
+  (void)std::from_chars(digest.data(), &digest[digit_count], out.high, base);
+  (void)std::from_chars(&digest[digit_count], &digest[2 * digit_count], out.low, base);
+  return out;
+}
+
 class exchange_logic final : public salvageable_logic {
 public:
   exchange_logic(queue_port& port, const exchange_definition& exchange, const recovered_mailbox& recovered,
                  const recovered_exchange& kept)
-      : port_{port}, origin_{*port.origin}, node_{origin_.node}, waiting_{port.durable}, writer_{port} {
+      : port_{port},
+        origin_{*port.origin},
+        node_{origin_.node},
+        is_scheduler_{is_scheduler(exchange)},
+        waiting_{port.durable},
+        writer_{port} {
     // In order, each is entered at the end.
     auto sorted = kept.waiting;
     std::sort(sorted.begin(), sorted.end());
     for (const auto& id : sorted) waiting_.restore(id.at, id.due);
     waiting_.skip_to({std::max(recovered.last, recovered.used).value + 1});
     if (port.is_replicated()) records_ = std::make_unique<leader_records>(port, recovered);
-    if (auto rules = rules_of(exchange)) {
+    if (auto rules = is_scheduler_ ? scheduler_deduplication : rules_of(exchange)) {
       // A leader can change while no node restarts, so even a cache that is only in memory is replicated.
       is_on_disk_ = rules->on_disk = records_ || (rules->on_disk && port.durable);
       seen_.emplace(*rules);
@@ -241,10 +281,13 @@ private:
 
   // The publisher of a duplicate is told now, or with the original's.
   bool is_new(const envelope& message, publish& p, std::int64_t now) {
-    p.key = deduplication_key_of(message.properties());
+    p.key = is_scheduler_ ? key_of_delayed_send(node_, message) : deduplication_key_of(message.properties());
     if (!p.key) return true;
     p.key = key_to_remember(port_, *seen_, *p.key, now);
-    switch (seen_->see(*p.key, now, deduplication_ttl_of(message.properties()))) {
+    const auto ttl =
+        is_scheduler_ ? std::optional{std::min(delay_of(message.properties()), requests::delay_max.count())}
+                      : deduplication_ttl_of(message.properties());
+    switch (seen_->see(*p.key, now, ttl)) {
       case seen_messages::verdict::fresh: return true;
       case seen_messages::verdict::duplicate: fx_.settle(p.from, p.number); break;
       case seen_messages::verdict::pending: duplicates_.emplace(*p.key, p); break;
@@ -579,7 +622,8 @@ private:
       if (!message) message = load(id.at);
       id.due = node_.clock.date_of(id.due);
       out.push_back({id, std::string{message->routing_key()},
-                     std::string{message_id_of(message->properties()).value_or("")}, message->body().size()});
+                     std::string{message_id_of(message->properties()).value_or("")}, message->body().size(),
+                     message->exchange().empty()});
     }
     return out;
   }
@@ -846,6 +890,7 @@ private:
   queue_port& port_;
   const queue_origin& origin_;
   node_context& node_;
+  const bool is_scheduler_;
   bool is_on_disk_ = false;  // what is remembered
 
   delayed_messages waiting_;

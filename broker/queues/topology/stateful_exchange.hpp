@@ -49,6 +49,7 @@ struct waiting_message {
   delayed_id id;
   std::string routing_key, message_id;
   std::uint64_t size = 0;  // of the body, in bytes
+  bool is_for_default_exchange = false;
 };
 
 // An operator's order, and the function that is told what came of it, on any thread and exactly once: if the exchange goes

@@ -26,7 +26,7 @@ struct builtin_feature {
   // It must not block. It either throws `call_failure`, or sees to it that `done` is called.
   using operation = void (*)(node_context&, const control_call&, const completion& done);
 
-  std::string_view kind{};
+  std::string_view kind{};  // is empty if the feature has only operations
   std::map<std::string_view, operation> operations{};
   // Adds the handlers, queries and indexes. A handler may throw `call_failure` before its first effect, and the sender
   // then gets that failure.

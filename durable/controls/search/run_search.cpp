@@ -42,26 +42,6 @@ void search_on_reader(node_context& node, std::function<run_query()> make_query,
   });
 }
 
-result<std::map<node_number, std::vector<group_id>>> shards_by_leader(const node_context& node,
-                                                                      const std::string& kind) {
-  std::map<node_number, std::vector<group_id>> out;
-  if (node.others == nullptr) {
-    out[node.number].emplace_back();
-    return out;
-  }
-  const error no_leader{errc::unreachable, "a shard of " + in_quotes(kind) +
-                                               " has no leader: try again, or see `posthorn cluster status`"};
-  const auto access = node.access->snapshot();
-  const auto* const placed = access->placement_of(kind);
-  if (placed == nullptr || placed->groups.empty()) return no_leader;
-  for (const auto& [first, shard] : placed->groups) {
-    const auto leader = node.groups->leader_of(shard);
-    if (!leader) return no_leader;
-    out[*leader].push_back(shard);
-  }
-  return out;
-}
-
 class merged_search {
 public:
   merged_search(std::size_t part_count, std::size_t page_size, search_completion done)
@@ -89,6 +69,26 @@ boost::json::object object_of_peer(std::string_view text) {
 }
 
 }  // namespace
+
+result<std::map<node_number, std::vector<group_id>>> shards_by_leader(const node_context& node,
+                                                                      const std::string& kind) {
+  std::map<node_number, std::vector<group_id>> out;
+  if (node.others == nullptr) {
+    out[node.number].emplace_back();
+    return out;
+  }
+  const error no_leader{errc::unreachable, "a shard of " + in_quotes(kind) +
+                                               " has no leader: try again, or see `posthorn cluster status`"};
+  const auto access = node.access->snapshot();
+  const auto* const placed = access->placement_of(kind);
+  if (placed == nullptr || placed->groups.empty()) return no_leader;
+  for (const auto& [first, shard] : placed->groups) {
+    const auto leader = node.groups->leader_of(shard);
+    if (!leader) return no_leader;
+    out[*leader].push_back(shard);
+  }
+  return out;
+}
 
 void search_runs(node_context& node, run_query query, search_completion done) {
   const auto leaders = shards_by_leader(node, query.filter.workflow);

@@ -12,6 +12,7 @@
 #include "durable/controls/core/stored_numbers.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
+#include "durable/turns/recorded_replies.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/delayed.hpp"
 
@@ -264,6 +265,13 @@ item reply_item(std::int64_t id, const control::call_outcome& how) {
   auto out = reply_item(id);
   out.head.emplace("type", requests::result_type);
   out.head.emplace("body", out.add_body(std::as_bytes(std::span{text})));
+  return out;
+}
+
+item conflict_item(std::int64_t id) {
+  auto out = reply_item(id);
+  out.head.emplace("error", "conflict");
+  out.head.emplace("text", json_of_text(recorded_reply::conflict_reason));
   return out;
 }
 

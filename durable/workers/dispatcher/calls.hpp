@@ -45,5 +45,7 @@ inline constexpr std::size_t find_count_max = 10'000;
 [[nodiscard]] item reply_item(std::int64_t id, const result<std::vector<std::string>>& names);
 [[nodiscard]] item reply_item(std::int64_t id, const control::call_outcome& how);
 [[nodiscard]] item reply_item(std::int64_t id, call_error what, std::string_view text);
+// Refuses a send whose key was used for another message.
+[[nodiscard]] item conflict_item(std::int64_t id);
 
 }  // namespace posthorn::workers

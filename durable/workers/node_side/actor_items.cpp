@@ -146,6 +146,19 @@ grant_id submit_with_state(task_channel& channel, task_spec spec, std::string_vi
   return channel.submit(std::move(spec), std::move(task));
 }
 
+grant_id submit_check(task_channel& channel, task_spec spec, const actor_state& candidate) {
+  auto task = channel.new_task("index");
+  task.head["check"] = true;
+  if (!candidate.state.empty()) task.head["state"] = task.add_body(candidate.state);
+  if (channel.kind().manifest.is_capnp) task.head["stateType"] = grant_text(candidate.type);
+  task.head["version"] = candidate.schema_version;
+  task.head["askPrefix"] = "";
+  task.head["messages"].emplace_array();
+  spec.version_min = channel.kind().manifest.version;
+  spec.results_max = 1;
+  return channel.submit(std::move(spec), std::move(task));
+}
+
 void read_map(const remote_context& actor, const fields& read, item& value) {
   const auto what = read.text("what");
   if (what != "get" && what != "page") throw invalid_item{"this task can only read maps"};

@@ -16,5 +16,7 @@ namespace posthorn::workers {
                                          std::span<const turn_request> requests);
 // Throws `invalid_item`.
 void read_map(const remote_context& actor, const fields& read, item& value);
+// Submits an `index` task that checks another state than the actor's.
+[[nodiscard]] grant_id submit_check(task_channel& channel, task_spec spec, const actor_state& candidate);
 
 }  // namespace posthorn::workers

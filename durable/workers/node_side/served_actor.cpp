@@ -29,6 +29,7 @@ public:
     for (auto& event : channel_.take_events()) {
       has_news_ = true;
       if (is_capnp() && (loader_.on_event(event) || take_miss(event))) continue;
+      if (check_ && check_->task.on_event(event)) continue;
       if (!queries_.on_event(event) && !indexing_.on_event(event) && is_current(event)) on_event(event);
     }
     start_queries();
@@ -79,8 +80,8 @@ public:
                                      : told == state::rejected && how.what != verdict::failed;
     if (how.what == verdict::stashed && deadlines_.of(message) != 0) deadlines_.on_begun(message.at);
     if (!is_as_predicted || ++task_.next == task_.messages.size()) end_task();
-    // The turn has written the index values of a newer state.
-    if (how.is_forgotten || (counts && fields{result_}.has("indexes"))) indexing_.clear();
+    // The state has changed, and the turn has written its index values.
+    if (counts) indexing_.clear();
     if (how.is_forgotten && has_maps()) queries_.restart();
     losses_.erase(message.at);
     if (how.what != verdict::stashed) deadlines_.on_ended(message.at);
@@ -120,18 +121,54 @@ public:
   readiness prepare_indexes() override {
     if (indexing_.empty()) indexing_.add(nullptr);
     start_waiting(indexing_);
-    auto ended = indexing_.take_ended();
-    if (!ended) return {state::pending};
-    result_ = std::move(ended->result);
-    if (!ended->failure.empty()) return {state::failed, std::move(ended->failure)};
-    try {
-      // During a deploy, the task may have gone to the previous release.
-      if (!has_current_indexes(fields{result_}))
-        return {state::failed, "its worker lacks the current indexes"};
-    } catch (const invalid_item& invalid) {
-      return {state::failed, invalid_result(invalid)};
+    return take_indexes(indexing_);
+  }
+
+  readiness prepare_check(const std::shared_ptr<const actor_state>& candidate) override {
+    if (!check_ || check_->candidate != candidate) {
+      if (check_) check_->task.clear();
+      check_ = std::make_unique<state_check>(state_check{candidate, served_queries{channel_}});
+      check_->task.add_check(candidate);
     }
-    return {};
+    check_->task.start_waiting();
+    auto out = take_indexes(check_->task);
+    if (out.is != state::pending) check_.reset();
+    if (out.is == state::ready && !result_.head.contains("checked"))
+      return {state::failed, "its worker cannot check states: upgrade the worker's SDK"};
+    return out;
+  }
+
+  void on_state_replaced() override {
+    end_task();
+    indexing_.clear();
+    queries_.restart();
+    loader_.expect_events(0);
+    losses_.clear();
+    result_ = {};
+    has_news_ = true;
+  }
+
+  [[nodiscard]] actor_state prepared_state() const override {
+    const fields result{result_};
+    const auto& present = channel_.state();
+    actor_state out{
+        .path = {}, .schema_version = present.schema_version, .state = present.state, .type = present.type};
+    if (!result.has("state")) return out;
+    const auto bytes = result.body("state");
+    out.state.assign(bytes.begin(), bytes.end());
+    out.schema_version = static_cast<std::uint64_t>(result.number("version"));
+    if (is_capnp()) out.type = parse_grant(result.text("stateType"));
+    return out;
+  }
+
+  [[nodiscard]] std::vector<std::string> ignored_fields() const override {
+    std::vector<std::string> out;
+    const auto* const given = result_.head.if_contains("ignored");
+    if (given == nullptr || !given->is_array()) return out;
+    for (const auto& one : given->get_array()) {
+      if (one.is_string()) out.emplace_back(one.get_string());
+    }
+    return out;
   }
 
   [[nodiscard]] std::optional<std::string> index_value(const std::string& name) const override {
@@ -180,6 +217,27 @@ private:
     // The router sets this when a worker gets the task. It is null unless the first message has a deadline.
     std::shared_ptr<std::atomic<bool>> has_begun{};
   };
+
+  struct state_check {
+    std::shared_ptr<const actor_state> candidate;
+    served_queries task;
+  };
+
+  readiness take_indexes(served_queries& from) {
+    auto ended = from.take_ended();
+    if (!ended) return {state::pending};
+    result_ = std::move(ended->result);
+    if (!ended->failure.empty())
+      return {.is = state::failed, .why = std::move(ended->failure), .is_temporary = ended->is_unanswered};
+    try {
+      // During a deploy, the task may have gone to the previous release.
+      if (!has_current_indexes(fields{result_}))
+        return {.is = state::failed, .why = "its worker lacks the current indexes", .is_temporary = true};
+    } catch (const invalid_item& invalid) {
+      return {state::failed, invalid_result(invalid)};
+    }
+    return {};
+  }
 
   [[nodiscard]] bool is_capnp() const { return channel_.kind().manifest.is_capnp; }
   // C++ code does not declare its maps.
@@ -359,6 +417,7 @@ private:
   const remote_context& actor_ = channel_.actor;
   state_loader loader_{channel_};
   served_queries queries_{channel_}, indexing_{channel_};
+  std::unique_ptr<state_check> check_;  // null unless a new state is being checked
   std::optional<served_queries::query> ended_query_;
   open_task task_;
   item result_;                    // of the turn that runs

@@ -13,6 +13,11 @@ std::uint64_t served_queries::add(envelope_ptr message) {
   return last_number_;
 }
 
+void served_queries::add_check(std::shared_ptr<const actor_state> candidate) {
+  add(nullptr);
+  waiting_.back().candidate = std::move(candidate);
+}
+
 void served_queries::start_waiting() {
   for (; !waiting_.empty() && open_.size() < open_max; waiting_.pop_front()) {
     auto& next = waiting_.front();
@@ -20,7 +25,7 @@ void served_queries::start_waiting() {
     spec.isolated = isolation_after(next.losses);
     spec.patience = spec.timeout - std::chrono::milliseconds{channel_.actor.node.now() - next.asked_at};
     if (spec.patience.count() <= 0) {
-      next.failure = no_answer();
+      fail_without_answer(next);
       ended_.push_back(std::move(next));
       continue;
     }
@@ -30,14 +35,18 @@ void served_queries::start_waiting() {
       requests.push_back(
           {.message = {.message = next.message}, .traceparent = trace ? trace->traceparent() : ""});
     }
-    const auto grant =
-        submit_with_state(channel_, std::move(spec), next.message ? "query" : "index", requests);
+    const auto grant = next.candidate ? submit_check(channel_, std::move(spec), *next.candidate)
+                                      : submit_with_state(channel_, std::move(spec),
+                                                          next.message ? "query" : "index", requests);
     open_.emplace(grant, std::move(next));
   }
 }
 
 void served_queries::fail_waiting(const std::string& why) {
-  for (auto& one : waiting_) one.failure = why.empty() ? no_answer() : why;
+  for (auto& one : waiting_) {
+    one.failure = why;
+    if (why.empty()) fail_without_answer(one);
+  }
   ended_.splice(ended_.end(), waiting_);
 }
 
@@ -66,14 +75,16 @@ bool served_queries::settle(query& one, task_event& event) {
     }
     return true;
   }
-  if (!is_last(event.what)) one.failure = no_answer();
+  if (!is_last(event.what)) fail_without_answer(one);
+  if (event.what == type::timed_out) one.has_timed_out = true;
   if (event.what == type::lost && ++one.losses == losses_max) one.failure = channel_.report_poison();
   return !one.failure.empty();
 }
 
-std::string served_queries::no_answer() const {
-  return "no worker of the service '" + channel_.kind().service + "' has answered within " +
-         std::to_string(channel_.kind().manifest.timeout) + " ms";
+void served_queries::fail_without_answer(query& one) const {
+  one.is_unanswered = !one.has_timed_out;
+  one.failure = "no worker of the service '" + channel_.kind().service + "' has answered within " +
+                std::to_string(channel_.kind().manifest.timeout) + " ms";
 }
 
 std::optional<served_queries::query> served_queries::take_ended() {

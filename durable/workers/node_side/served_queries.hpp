@@ -20,12 +20,16 @@ public:
     unsigned losses = 0;
     item result{};  // its verdict is "done", unless there is a failure
     std::string failure{};
+    std::shared_ptr<const actor_state> candidate{};  // The worker checks it, in place of the actor's state.
+    bool is_unanswered = false;                      // No worker has taken it.
+    bool has_timed_out = false;
   };
 
   explicit served_queries(task_channel& channel) : channel_{channel} {}
 
   // Returns its number. It needs `start_waiting`.
   std::uint64_t add(envelope_ptr message);
+  void add_check(std::shared_ptr<const actor_state> candidate);
   void start_waiting();
   // Without a reason, they fail because no worker has answered.
   void fail_waiting(const std::string& why);
@@ -45,7 +49,7 @@ private:
 
   // Returns false if the query has to run again.
   [[nodiscard]] bool settle(query& one, task_event& event);
-  [[nodiscard]] std::string no_answer() const;
+  void fail_without_answer(query& one) const;
 
   task_channel& channel_;
   std::uint64_t last_number_ = 0;

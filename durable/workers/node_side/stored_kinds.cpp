@@ -57,6 +57,7 @@ void set_stored_options(const kind_manifest& from, actor_kind& to) {
     to.rules.on_overflow = mailbox_rules::overflow::reject_publish;
   }
   to.changes.name = from.changes;
+  to.changes.has_tombstones = from.has_tombstones;
   to.supervision.back_off.jitter = static_cast<double>(from.retry_jitter_percent) / 100;
   to.rules.dead_letter_routing_key = from.dead_letter_key;
   if (from.message_ttl >= 0) to.rules.message_ttl = milliseconds{from.message_ttl};

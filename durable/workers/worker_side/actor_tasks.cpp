@@ -25,6 +25,7 @@ public:
 
   void run() {
     if (what_ == "load") return task_.send(load(), /*is_last=*/true);
+    if (given_.flag("check")) return task_.send(check(), /*is_last=*/true);
     if (!is_state_current()) return task_.send({.head = {{"t", "miss"}, {"at", 0}}}, /*is_last=*/true);
     if (what_ == "turns" || what_ == "query") return run_messages();
     if (what_ != "index") throw invalid_item{"an actor has no task " + in_quotes(what_)};
@@ -62,6 +63,17 @@ private:
     auto out = new_result();
     out.head["state"] = out.add_body(stored_.state);
     out.head["stateType"] = grant_text(kind_.state_type);
+    return out;
+  }
+
+  item check() {
+    if (const auto migrated = migrate_state(kind_, name_, stored_); !migrated)
+      return result_with_reason("failed", migrated.error().text);
+    auto out = new_result();
+    out.head["checked"] = true;
+    out.head["state"] = out.add_body(stored_.state);
+    out.head["stateType"] = grant_text(kind_.state_type);
+    add_indexes(out);
     return out;
   }
 

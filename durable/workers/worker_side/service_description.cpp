@@ -105,6 +105,7 @@ void describe_actor(const actor_kind& kind, kind_manifest& to) {
   to.stash_max = static_cast<std::int64_t>(kind.stash_max);
   to.forget_after = kind.forget_after.count();
   to.changes = kind.changes.name;
+  to.has_tombstones = kind.changes.has_tombstones;
   to.has_json_changes = kind.changes.format == body_format::json;
   to.handles_untyped = kind.handlers.contains("");
   to.handles_errors = kind.handlers.contains(error_reply_type);

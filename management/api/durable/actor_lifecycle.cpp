@@ -1,7 +1,7 @@
 // Finding durable actors by an index, and forgetting them.
 //
 //   GET  /api/actors/search?kind=booking&index=step&value=charging&after=NAME&count=100
-//   POST /api/actors/forget   {"name": "order/7"}, or {"prefix": "order/2025", "after": NAME}
+//   POST /api/actors/forget   {"name": "order/7"}, or {"prefix": "order/2025", "after": NAME}; "all_traces": true
 //
 // A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
 #include "base/readable_text.hpp"
@@ -12,6 +12,7 @@
 #include "management/api/core/internal_access.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/durable/actors_at_leaders.hpp"
+#include "management/api/durable/control_calls.hpp"
 
 namespace posthorn::http {
 
@@ -42,7 +43,10 @@ void forget_actors(const call& asked, const responder& answer) {
   if (!actors.exist()) return answer(nothing_here(asked));
   auto given = given_values::in_body(asked.request);
   const auto name = given.text("name"), prefix = given.text("prefix"), after = given.text("after");
+  const auto* const all_traces = given.find("all_traces");
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  if (all_traces != nullptr && !all_traces->is_bool())
+    return answer(error_response(400, "all_traces must be true or false"));
   // A prefix without its '/' would select several kinds, which is more likely a slip than a wish.
   if (name.has_value() == prefix.has_value() || (name ? *name : *prefix).find('/') == std::string::npos) {
     return answer(error_response(400, R"(name one actor, or a prefix that includes a kind and its '/': )"
@@ -56,6 +60,11 @@ void forget_actors(const call& asked, const responder& answer) {
     return no ? no : permissions.delete_queue(actor);
   };
   if (const auto no = check(name ? *name : *prefix)) return answer(error_response(401, no->text));
+  if (all_traces != nullptr && all_traces->get_bool()) {
+    boost::json::object arguments{{name ? "name" : "prefix", name ? *name : *prefix}, {"allTraces", true}};
+    if (prefix && after) arguments["after"] = *after;
+    return answer_by_control(asked, "actors.forget", std::move(arguments), answer);
+  }
   answer_by_errand(asked, answer, [actors, check, name, prefix, after](repair_view&) {
     const auto names =
         name ? std::vector{*name} : actors.select({*prefix, after.value_or(""), forgotten_at_once_max});

@@ -1,0 +1,199 @@
+// Writes the line of an actor. actor_line.cpp reads it.
+#include "base/base64.hpp"
+#include "base/json_text.hpp"
+#include "base/url.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/served_kind.hpp"
+#include "durable/state/actor_line.hpp"
+#include "durable/turns/turn.hpp"
+#include "durable/workflows/workflow_handlers.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/properties.hpp"
+#include "persist/lmdb/keys.hpp"
+#include "persist/store.hpp"
+
+#include <capnp/any.h>
+#include <capnp/serialize.h>
+
+#include <algorithm>
+#include <climits>
+
+namespace posthorn {
+
+namespace {
+
+std::string json_string(std::string_view text) { return json_text(boost::json::value(json_of_text(text))); }
+std::string base64_string(std::span<const std::byte> bytes) { return '"' + base64_of(as_text(bytes)) + '"'; }
+
+// In valid JSON, a line break is only space.
+std::string on_one_line(std::string_view json) {
+  std::string out{json};
+  std::ranges::replace_if(
+      out, [](char c) { return c == '\n' || c == '\r'; }, ' ');
+  return out;
+}
+
+error too_large_for_line() { return refused("its line would exceed 3 MiB"); }
+
+// This also compares the fields that the schema lacks.
+bool is_same_message(const std::vector<std::byte>& a, const std::vector<std::byte>& b) {
+  const auto words_of = [](const std::vector<std::byte>& bytes) {
+    auto out = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
+    std::copy_n(bytes.data(), out.asBytes().size(), reinterpret_cast<std::byte*>(out.begin()));
+    return out;
+  };
+  const auto of_a = words_of(a), of_b = words_of(b);
+  capnp::FlatArrayMessageReader first{of_a, {UINT64_MAX, INT_MAX}}, second{of_b, {UINT64_MAX, INT_MAX}};
+  return first.getRoot<capnp::AnyStruct>().equals(second.getRoot<capnp::AnyStruct>()) ==
+         capnp::Equality::EQUAL;
+}
+
+// Returns nullopt if JSON would lose something.
+std::optional<std::string> state_as_json(const actor_state& stored, const actor_kind* kind) try {
+  if (stored.type == json_state_type) return stored.state.empty() ? "{}" : on_one_line(as_text(stored.state));
+  if (kind == nullptr || !kind->parse_state || stored.type != kind->state_type) return std::nullopt;
+  const auto text = kind->print_state(stored.state);
+  if (!stored.state.empty() && !is_same_message(stored.state, kind->parse_state(as_key(text))))
+    return std::nullopt;
+  return on_one_line(text);
+} catch (...) {
+  return std::nullopt;
+}
+
+std::string state_fields(std::string_view name, const actor_state& stored, const actor_kind* kind) {
+  auto out = R"({"actor":)" + json_string(name_for_json(name));
+  // No migration applies to an actor without a state.
+  if (!stored.state.empty()) out += R"(,"version":)" + std::to_string(stored.schema_version);
+  out += R"(,"tag":")" + tag_text(tag_of(stored)) + '"';
+  if (const auto json = state_as_json(stored, kind)) return out + R"(,"state":)" + *json;
+  return out + R"(,"stateType":")" + type_text(stored.type) + R"(","stateBytes":)" +
+         base64_string(stored.state);
+}
+
+// It reads a few entries at a time, because each may be large.
+result<std::string> map_field(const store& from, const std::string& path, bool is_json) {
+  constexpr std::size_t at_once_max = 64;
+  const std::string prefix{actor_entry::map_tag};
+  const auto key_text = [is_json](std::string_view key) {
+    return json_string(is_json ? std::string{key} : percent_encode(key));
+  };
+  std::string out, open_map;
+  for (auto next = prefix; !next.empty();) {
+    const auto page = from.read_entries({path, prefix, next, at_once_max});
+    if (!page) return page.error();
+    for (const auto& [key, value] : *page) {
+      const auto map = key.substr(1, key.find('\0') - 1);
+      out += map == open_map ? "," : (out.empty() ? "" : "},") + key_text(map) + ":{";
+      out += key_text(key.substr(map.size() + 2)) + ':' +
+             (is_json ? on_one_line(as_text(value)) : base64_string(value));
+      open_map = map;
+      if (out.size() > actor_line::size_max) return too_large_for_line();
+    }
+    next = page->size() == at_once_max ? page->back().key + '\0' : "";
+  }
+  if (out.empty()) return std::string{R"(,"maps":{})"};
+  return (is_json ? R"(,"maps":{)" : R"(,"mapBytes":{)") + out + "}}";
+}
+
+std::string reminder_text(const timer_record& timer, const export_options& options) {
+  const auto& message = *timer.message;
+  auto out = R"({"name":)" + json_string(timer.name) + R"(,"type":)" +
+             json_string(text_property(message.properties(), property::type).value_or(""));
+  out += body_format_of(message) == body_format::json ? R"(,"body":)" + on_one_line(as_text(message.body()))
+                                                      : R"(,"bytes":)" + base64_string(message.body());
+  const auto headers = decode_table(headers_of(message.properties()));
+  if (const auto* const cron = headers ? headers->find(schedule_header) : nullptr)
+    return out + R"(,"cron":)" + json_string(as_string(*cron).value_or("")) + '}';
+  const auto date = timer.due >= by_date ? timer.due - by_date
+                    : options.date_of    ? options.date_of(timer.due)
+                                         : timer.due;
+  out += R"(,"at":)" + std::to_string(date);
+  if (timer.period != 0) out += R"(,"every":)" + std::to_string(timer.period);
+  return out + '}';
+}
+
+result<std::string> reminder_field(const store& from, const actor_state& stored,
+                                   const export_options& options) {
+  constexpr std::size_t count_max = actor_line::size_max / 40;  // No reminder has a shorter text.
+  const auto timers = from.timers_of(stored.path, count_max);
+  if (!timers) return timers.error();
+  if (timers->size() == count_max) return too_large_for_line();
+  std::string out;
+  for (const auto& one : *timers) {
+    if (is_reminder_of_code(one, stored.mailbox))
+      out += (out.empty() ? "" : ",") + reminder_text(one, options);
+  }
+  return R"(,"reminders":[)" + out + ']';
+}
+
+result<void> check_exportable(const store& from, const actor_state& stored) {
+  if (stored.type == workflows::run_schema().getProto().getId())
+    return refused("it is the run of a workflow: use `posthorn workflows export`");
+  if (stored.state.size() > actor_line::size_max) return too_large_for_line();
+  if (stored.type == json_state_type) return {};
+  const auto events = from.read_history(stored.path, 0, 1);
+  if (!events) return events.error();
+  if (stored.last_event != 0 || !events->empty())
+    return refused("it is event-sourced, so its state is not all of it");
+  return {};
+}
+
+// Each read has its own moment. If the state and the maps are the same before and after the reminders are read, all three
+// were so at that time. Returns an empty string otherwise.
+result<std::string> other_fields(const store& from, const actor_state& stored,
+                                 const export_options& options) {
+  const bool is_json = stored.type == json_state_type;
+  const auto maps = map_field(from, stored.path, is_json);
+  if (!maps) return maps;
+  const auto reminders = reminder_field(from, stored, options);
+  if (!reminders) return reminders;
+  const auto later_maps = map_field(from, stored.path, is_json);
+  if (!later_maps) return later_maps;
+  const auto later = from.read_state(stored.path);
+  if (!later) return later.error();
+  const bool is_same =
+      *later && has_had_turn(**later) && tag_of(**later) == tag_of(stored) && *later_maps == *maps;
+  return is_same ? *maps + *reminders : "";
+}
+
+}  // namespace
+
+result<std::optional<std::string>> export_line(const store& from, std::string_view name,
+                                               const export_options& options) {
+  constexpr int attempts_max = 20;
+  const auto path = actor_directory::path_of(name);
+  for (int attempt = 0; attempt < attempts_max; ++attempt) {
+    const auto stored = from.read_state(path);
+    if (!stored) return stored.error();
+    if (!*stored || !has_had_turn(**stored)) return std::optional<std::string>{};
+    if (const auto checked = check_exportable(from, **stored); !checked) return checked.error();
+    const auto others = options.is_state_only ? std::string{} : other_fields(from, **stored, options);
+    if (!others) return others.error();
+    if (others->empty() && !options.is_state_only) continue;
+    auto out = state_fields(name, **stored, options.kind) + *others + '}';
+    if (out.size() > actor_line::size_max) return too_large_for_line();
+    return std::optional{std::move(out)};
+  }
+  return refused("it has changed each time that it was read: try again");
+}
+
+bool has_had_turn(const actor_state& stored) noexcept {
+  return stored.life == actor_life::living &&
+         (stored.turn != 0 || stored.last_event != 0 || !stored.state.empty());
+}
+
+bool is_reminder_of_code(const timer_record& timer, mailbox_id of) {
+  return timer.message && !order_text::in(*timer.message) && !timer.name.starts_with(question_prefix(of));
+}
+
+std::uint64_t tag_of(const actor_state& stored) {
+  const auto version = stored.state.empty() ? 0 : stored.schema_version;
+  return std::max<std::uint64_t>(lasting_hash(as_text(stored.state), lasting_hash(std::to_string(version))),
+                                 1);
+}
+
+std::string tag_text(std::uint64_t tag) { return type_text(tag).substr(2); }
+
+}  // namespace posthorn
