@@ -29,6 +29,25 @@ TEST_CASE_METHOD(world, "one token releases one of two conditions", "[workflow]"
   CHECK(digits() == 12);
 }
 
+TEST_CASE_METHOD(world, "one free seat goes to one of three branches", "[workflow]") {
+  add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    int free = 1;
+    const auto take = [&](std::int64_t digit) -> flow<> {
+      if (!co_await w.condition([&] { return free > 0; }).within(1s)) co_return;
+      --free;
+      w.send<Transfer>("seat/1", amount(digit));
+    };
+    const auto first = take(1), second = take(2), third = take(3);
+    co_await w.all(first, second, third);
+    co_return amount(free);
+  });
+  start();
+  node.crash_and_restart();
+  node.advance(2s);
+  CHECK(field("state") == "completed");
+  CHECK(digits() == 1);
+}
+
 TEST_CASE_METHOD(world, "a failure in a signal handler fails the run, and a bug stops it", "[workflow]") {
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
     w.on_failure<Transfer>("seat/1", amount(7));
