@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn {
 
@@ -31,6 +32,18 @@ public:
 private:
   kj::Array<capnp::word> words_;
   capnp::FlatArrayMessageReader reader_;
+};
+
+// A reader that owns its bytes. A text, a list or a plain reader that it returns is valid only while it or a copy exists.
+template <class Message>
+class client_reply : public Message::Reader {
+public:
+  // Called by the client.
+  explicit client_reply(std::shared_ptr<answer_of<Message>> owner)
+      : Message::Reader{owner->get()}, owner_{std::move(owner)} {}
+
+private:
+  std::shared_ptr<answer_of<Message>> owner_;
 };
 
 namespace detail {

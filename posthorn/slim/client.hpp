@@ -19,6 +19,7 @@
 
 #include "client/client_settings.hpp"
 #include "posthorn/slim/actor_search.hpp"
+#include "posthorn/slim/answer.hpp"
 #include "posthorn/slim/call_limits.hpp"
 #include "posthorn/slim/run_calls.hpp"
 #include "posthorn/slim/run_search.hpp"
@@ -43,18 +44,6 @@ struct client_options {
   std::string type{};  // the name of the handler, signal or update, if it is not exactly that of the struct
   std::string traceparent{};  // the W3C trace context that the turn continues
   time_span delay{};          // A send arrives, or the code of a started run begins, after this time.
-};
-
-// A reader that owns its bytes. A text, a list or a plain reader that it returns is valid only while it or a copy exists.
-template <class Message>
-class client_reply : public Message::Reader {
-public:
-  // Called by the client.
-  explicit client_reply(std::shared_ptr<answer_of<Message>> owner)
-      : Message::Reader{owner->get()}, owner_{std::move(owner)} {}
-
-private:
-  std::shared_ptr<answer_of<Message>> owner_;
 };
 
 // A `client_reply` or an error. It has no value if `Reply` is void.
@@ -249,7 +238,7 @@ private:
 template <class Result = void>
 using named_run = run_handle<detail::any_workflow<Result>>;
 
-// A connection to a cluster. Pass it to `run_search`, `run_jobs`, `schedules` or `call_limits` for their calls.
+// A connection to a cluster. Pass it to `run_search`, `run_jobs`, `schedules`, `call_limits` or `stored_states` for their calls.
 class service_client {
 public:
   // Returns after the first login. Returns `refused` for an invalid setting or login, and `unreachable` if no node

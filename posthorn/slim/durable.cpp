@@ -1,5 +1,6 @@
 #include "posthorn/slim/durable.hpp"
 
+#include "access/service_manifest.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/typed_kind.hpp"
@@ -33,6 +34,10 @@ void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema 
 
 void set_reply_type(actor_kind& kind, capnp::StructSchema request, capnp::StructSchema reply) {
   kind.forms.at(name_of(request)).reply_schema = std::make_shared<const capnp::StructSchema>(reply);
+}
+
+void add_list(actor_kind& kind, const std::string& name, actor_kind::indexer entry_of) {
+  kind.indexes[list_mark + name] = std::move(entry_of);
 }
 
 void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,

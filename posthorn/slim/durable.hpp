@@ -18,6 +18,7 @@
 #include "durable/kinds/actor_kind.hpp"
 #include "posthorn/slim/actor_search.hpp"
 #include "posthorn/slim/additions.hpp"
+#include "posthorn/slim/list_position.hpp"
 #include "posthorn/slim/turn.hpp"
 #include "posthorn/slim/view.hpp"
 
@@ -96,7 +97,27 @@ struct answer_type<void, Handler> {
       typename std::remove_cvref_t<decltype(last_of(std::function{std::declval<Handler>()}))>::Builds;
 };
 
+// The type of a list's rows: `Row`, or else that of the builder which the function takes last.
+template <class Row, class Place>
+struct row_type {
+  using type = Row;
+};
+template <class Place>
+struct row_type<void, Place> {
+  template <class Position, class Reader, class Out>
+  static Out last_of(std::function<Position(Reader, Out)>);
+  using type = typename std::remove_cvref_t<decltype(last_of(std::function{std::declval<Place>()}))>::Builds;
+};
+
+void add_list(actor_kind& kind, const std::string& name, actor_kind::indexer entry_of);
+
 }  // namespace detail
+
+// These options apply to `durable::changes_to`.
+struct change_feed_options {
+  bool tombstones =
+      false;  // A forgotten actor sends an empty body, which a Kafka topic keeps as a tombstone.
+};
 
 // A shard key for `durable::shard_by`: the id up to the first `separator`, or the whole id if it has none.
 [[nodiscard]] constexpr shard_key before_first(char separator) noexcept {
@@ -201,6 +222,26 @@ public:
     };
     return std::move(*this);
   }
+  // Adds a sorted list for `stored_states::page`. `place(State::Reader, Row::Builder)` fills the actor's row, and returns
+  // its `list_position`; an empty `std::optional` leaves the actor out. A row has up to 1,024 bytes as JSON. For a list
+  // without rows, leave out the builder. `Row` is only needed with `auto` parameters. The rules of `index` apply.
+  template <class Row = void, class Place>
+  durable&& list(const std::string& name, Place place) {
+    detail::add_list(*kind_, name, [place = std::move(place)](std::span<const std::byte> stored) {
+      return detail::with_state<State>(stored, [&](typename State::Reader state) {
+        if constexpr (std::is_invocable_v<const Place&, typename State::Reader>) {
+          return detail::list_text(place(state));
+        } else {
+          using row_struct = typename detail::row_type<Row, Place>::type;
+          detail::local_builder row;
+          auto builder = row.initRoot<row_struct>();
+          const std::optional<list_position> at = place(state, builder);
+          return detail::list_text(at, at ? detail::encode_json(capnp::Schema::from<row_struct>(), row) : "");
+        }
+      });
+    });
+    return std::move(*this);
+  }
   // Forgets an actor, as `turn.forget` does, when it has had no turn for this long and no message waits for it.
   // Queries do not count as turns. Default: never.
   durable&& forget_after(std::chrono::milliseconds time) {
@@ -208,11 +249,13 @@ public:
     return std::move(*this);
   }
   // Sends each new state to this exchange, with the actor's name as the routing key, or else to this queue or
-  // stream. The message is part of the turn, and has the header `x-actor`. A forgotten actor sends a default state
-  // with the header `x-forgotten`.
-  durable&& changes_to(std::string name, body_format format = body_format::capnp) {
+  // stream. The message is part of the turn, and has the headers `x-actor`, `x-version` and `x-revision`. A forgotten
+  // actor sends a default state, or a tombstone, with the header `x-forgotten`.
+  durable&& changes_to(std::string name, body_format format = body_format::capnp,
+                       change_feed_options options = {}) {
     kind_->changes = {std::move(name), format,
-                      format == body_format::json ? detail::name_of<State>() : type_of<State>()};
+                      format == body_format::json ? detail::name_of<State>() : type_of<State>(),
+                      options.tombstones};
     return std::move(*this);
   }
 
@@ -234,6 +277,7 @@ public:
   // state.
   template <class Old, class New = State, class Change>
   durable&& migrate(std::uint32_t from_version, Change change) {
+    (void)detail::is_registered<Old>;  // An import reads old states from JSON.
     kind_->migrations[from_version] = {
         capnp::typeId<Old>(), capnp::typeId<New>(),
         [change = std::move(change)](std::span<const std::byte> stored) {

@@ -76,7 +76,7 @@ public:
   }
 
   [[nodiscard]] bool check(const std::string& source) const {
-    const auto report = check_source(source, parts_);
+    const auto report = check_source(source, parts_, check_scope::both);
     std::cout << report.text();
     return report.passed();
   }

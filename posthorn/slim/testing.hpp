@@ -69,6 +69,11 @@ private:
 
 class test_node;
 
+namespace detail {
+// Throws `test_failure`.
+void import_for_test(raw_test_node& node, const std::string& path);
+}  // namespace detail
+
 // An address that belongs to the test. Actors can send and reply to it. It keeps the messages that it
 // receives, in order, even across a crash of the node.
 class test_probe {
@@ -270,6 +275,9 @@ public:
       store(name, schema_version, capnp::typeId<State>(), {m.body.begin(), m.body.end()});
     });
   }
+  // Imports a file of exported actors, and runs the node. It replaces actors, sends their messages, and fires their
+  // overdue reminders. Throws `test_failure` for a bad line. posthorn/slim/stored_states.hpp has the other calls.
+  void import_file(const std::string& path) { detail::import_for_test(*this, path); }
   // Returns true if a state has been committed for the actor.
   [[nodiscard]] bool has_state(std::string_view name) {
     const auto found = stored(name);

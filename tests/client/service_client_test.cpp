@@ -4,7 +4,10 @@
 #include "gateway/amqp091/server.hpp"
 #include "gateway/worker/gateway.hpp"
 #include "posthorn/serve.hpp"
+#include "posthorn/slim/deploy_check.hpp"
+#include "posthorn/slim/http.hpp"
 #include "posthorn/slim/node.hpp"
+#include "posthorn/slim/stored_states.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
 
@@ -63,7 +66,12 @@ service bank_service() {
           .query<bank::Ask>([](view<bank::Notes> v, bank::Ask::Reader, bank::Balance::Builder out) {
             out.setAmount(std::ssize(v.state().getText()));
           })
-          .index("balance", [](bank::Notes::Reader notes) { return notes.getText().size(); }),
+          .index("balance", [](bank::Notes::Reader notes) { return notes.getText().size(); })
+          .list("bySize",
+                [](bank::Notes::Reader notes, bank::Line::Builder row) {
+                  row.setText("row");
+                  return list_position{.sort = notes.getText().size()};
+                }),
       workflow_kind<bank::Deposit, bank::Balance>("loan", lend)
           .update<bank::Transfer, bank::Line>()
           .signals<bank::Announce>());
@@ -260,6 +268,25 @@ TEST_CASE("a client starts runs, and uses their handles", "[service_client]") {
   CHECK(third.describe().value().state == "terminated");
 }
 
+TEST_CASE("a client lists, edits and checks stored states", "[service_client]") {
+  a_node bank;
+  const auto client = bank.connect();
+  const stored_states states{client};
+  REQUIRE(client.call<bank::Deposit>(account["anna"], amount(2)));
+  const auto stored = states.get<bank::Notes>("account/anna").value();
+  CHECK(stored.state.getText() == "xx");
+  REQUIRE(states.put_json("account/anna", R"({"text": "xxx"})", {.if_tag = stored.tag}));
+  CHECK(fails(states.put<bank::Notes>("account/anna", stored.state, {.if_tag = stored.tag}), errc::refused,
+              error_detail::conflict));
+  CHECK(fails(states.get_json("account/ben"), errc::refused, error_detail::not_found));
+  const auto page = states.page<bank::Line>({.kind = "account", .list = "bySize"}).value();
+  CHECK(page.rows.at(0).sort == 3);
+  CHECK(page.rows.at(0).row.getText() == "row");
+  CHECK(stored_states{*bank.running}.count({.kind = "account"}).value() == 1);
+  CHECK(check_states(states, bank_service(), durable<bank::Notes>("new")).text() ==
+        "states: 1 passed, 0 would fail\n");
+}
+
 TEST_CASE("a client manages searches, jobs, schedules and limits", "[service_client]") {
   a_node bank;
   const auto client = bank.connect();
@@ -296,6 +323,36 @@ TEST_CASE("a client calls the kinds of a C++ worker", "[service_client]") {
   const auto client = bank.connect({.from_worker = true});
   CHECK(client.call<bank::Deposit>(account["a"], amount(2)).value().getAmount() == 2);
   finish_loan(client);
+
+  const stored_states states{client};
+  REQUIRE(states.put<bank::Notes>("account/b", [](auto notes) { notes.setText("x"); }));
+  REQUIRE(states.put_json("account/a", R"({"text": "xxx"})"));
+  CHECK(client.call<bank::Ask>(account["a"]).value().getAmount() == 3);
+  CHECK_FALSE(states.put<bank::Line>("account/b", [](auto line) { line.setText("x"); }));
+  CHECK(states.get<bank::Notes>("account/b").value().state.getText() == "x");
+  const auto page = states.page<bank::Line>({.kind = "account", .list = "bySize"}).value();
+  REQUIRE(page.rows.size() == 2);
+  CHECK(page.rows[0].id == "b");
+  CHECK(page.rows[1].sort == 3);
+  CHECK(page.rows[1].row.getText() == "row");
+}
+
+TEST_CASE("a check reads the runs and states of a node over HTTP", "[service_client]") {
+  a_node bank;
+  const auto client = bank.connect();
+  REQUIRE(client.call<bank::Deposit>(account["anna"], amount(2)));
+  REQUIRE(client.start(loan["1"]));
+  const auto door = listen_for_http(*bank.running, {.host = "127.0.0.1", .port = 0}).value();
+  const auto url = "http://127.0.0.1:" + std::to_string(door->port());
+  const auto program = detail::collect(bank_service(), durable<bank::Notes>("new"));
+  CHECK(detail::check_source(url, program, detail::check_scope::both).text() ==
+        "states: 1 passed, 0 would fail\n1 passed, 0 would stop, 0 not checked\n");
+  const auto broken =
+      durable<bank::Notes>("account").index("long", [](auto) { return std::string(201, 'x'); });
+  CHECK(check_states(url, broken).states.failed_count == 1);
+  const auto elsewhere = check_states(url + "/elsewhere", bank_service());
+  CHECK_FALSE(elsewhere.passed());
+  CHECK(elsewhere.states.left_out.size() == 1);
 }
 
 TEST_CASE("a client tries its URLs in order, and reports a wrong login or setting", "[service_client]") {

@@ -15,6 +15,7 @@
 #include <posthorn/slim/run_search.hpp>
 #include <posthorn/slim/schedules.hpp>
 #include <posthorn/slim/service.hpp>
+#include <posthorn/slim/stored_states.hpp>
 #include <posthorn/slim/test_cluster.hpp>
 #include <posthorn/slim/testing.hpp>
 #include <posthorn/slim/turn.hpp>
@@ -80,6 +81,12 @@ void use_client() {
   (void)client.call<note>(notes["1"], fill, {.key = "key"});
   (void)client.start<note, note>("run/1", fill).value().result();
   (void)posthorn::schedules{client}.list();
+  const posthorn::stored_states states{client};
+  (void)states.page<note>({.kind = "kind", .list = "all", .from = 1});
+  (void)states.put<note>("kind/1", states.get<note>("kind/1").value().state);
+  (void)posthorn::check_states(states, kind().list("all", [](note::Reader, note::Builder) {
+    return posthorn::list_position{.sort = 1};
+  }));
 }
 
 int use_run(int argc, char** argv) {
