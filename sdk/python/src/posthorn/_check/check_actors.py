@@ -15,6 +15,8 @@ from .actors_report import ActorsReport, IgnoredField, KindReport
 
 # Keys that are data, but are read as a record's, would otherwise add a field for each actor.
 _IGNORED_FIELDS_MAX = 100
+# The node has no code for this refusal.
+_DURING_UPGRADE = "until all members of the cluster are upgraded"
 
 
 def check_actors(kinds: Iterable[object], source: Client | LineSource, *, strict: bool | None = None) -> ActorsReport:
@@ -37,7 +39,7 @@ def check_actors(kinds: Iterable[object], source: Client | LineSource, *, strict
         context.run(checker.run, source)
     except Exception as error:
         checker.report.failure = str(error)
-        checker.report.is_refused = isinstance(error, RefusedError | ForbiddenError)
+        checker.report.is_refused = isinstance(error, RefusedError | ForbiddenError) or _DURING_UPGRADE in str(error)
         checker.report.kinds = {name: kind for name, kind in checker.report.kinds.items() if kind.count}
     return checker.report
 
