@@ -6,6 +6,7 @@ import { setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import { Sheet } from '../parts/sheet';
 import { counted, shortened } from '../parts/words';
+import { Flag } from './state-parts';
 
 interface Forgotten {
   forgotten: number;
@@ -17,11 +18,15 @@ export const mayForget = (name: string): boolean =>
 
 export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefix?: boolean }) {
   const [done, setDone] = useState(0);
-  const run = async (): Promise<string> => {
+  const run = async (fields: FormData): Promise<string> => {
+    const traces = fields.has('all_traces') && { all_traces: true };
     let total = 0;
     let after: string | null = null;
     do {
-      const page: Forgotten = await ask('POST', '/api/actors/forget', isPrefix ? { prefix: name, after } : { name });
+      const page: Forgotten = await ask('POST', '/api/actors/forget', {
+        ...(isPrefix ? { prefix: name, after } : { name }),
+        ...traces,
+      });
       total += page.forgotten;
       after = page.next;
       setDone(total);
@@ -38,9 +43,10 @@ export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefi
       run={run}
     >
       <p>
-        State, reminders, events, maps and index values are erased. Waiting and later messages go to a fresh actor of
-        the same name.
+        State, reminders, events, maps and index values are erased. Later messages go to a fresh actor of the same name.
+        So do waiting ones, unless you erase them.
       </p>
+      <Flag name="all_traces" label="Also erase recorded replies, waiting messages, dead letters and child runs" />
       {done > 0 && <p role="status">{counted(done, 'actor')} forgotten so far.</p>}
     </Sheet>
   );

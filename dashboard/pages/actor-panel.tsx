@@ -20,6 +20,7 @@ import { Answer, When } from '../parts/states';
 import { bytes, count, counted, duration, printable, shortened } from '../parts/words';
 import { ForgetActors, mayForget } from './actor-forget';
 import { ActorMessage } from './actor-message';
+import { StateActions } from './state-edit';
 import { giveOrder } from './supervision-orders';
 import { StartTrace } from './trace-start';
 
@@ -122,6 +123,7 @@ export function ActorPanel({ name, failure, isRun }: Props) {
                       This is the state after event {count(inside.state_event)} of {count(inside.last_event)}.
                     </p>
                   )}
+                  {!isRun && !inside.events && !isInternal(name) && <StateActions name={name} />}
                 </Part>
               )}
               <Mailbox name={name} waiting={inside.waiting} />

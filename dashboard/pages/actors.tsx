@@ -34,6 +34,7 @@ import { Gaps, Paging } from './actor-list';
 import { ActorMessage } from './actor-message';
 import { ActorPanel, actorPath, maySend } from './actor-panel';
 import { Shards } from './actor-shards';
+import { KindList, KindStates } from './kind-states';
 
 interface Kind {
   name: string;
@@ -42,6 +43,7 @@ interface Kind {
   turns: number;
   failures: number;
   workflow: boolean;
+  /** A name that begins with % is that of a list. */
   indexes?: string[];
   /** In a cluster, these have the same figures for each node that leads some of its shards. */
   nodes?: { node: string }[];
@@ -93,9 +95,17 @@ export function Actors() {
   const firstKind = kinds.find(one => !isInternal(one.name));
   const kindOf = (name: string) => allKinds.find(one => name.startsWith(`${one.name}/`));
   const kind = kindOf(prefix);
-  const parts = hello.value?.clustered ? ['actors', 'shards', 'history'] : ['actors', 'history'];
+  const lists = kind?.indexes?.filter(one => one[0] === '%').map(one => one.slice(1)) ?? [];
+  const parts = [
+    'actors',
+    lists.length > 0 && 'lists',
+    kind && !kind.workflow && !isInternal(kind.name) && 'states',
+    hello.value?.clustered && 'shards',
+    'history',
+  ].filter(one => typeof one === 'string');
   const part = (kind && parts.find(one => one === query.get('see'))) || 'actors';
-  const index = kind?.indexes?.find(one => one === query.get('index')) ?? kind?.indexes?.[0];
+  const indexes = part === 'lists' ? lists : (kind?.indexes?.filter(one => one[0] !== '%') ?? []);
+  const index = indexes.find(one => one === query.get('index')) ?? indexes[0];
   const value = (index && query.get('value')) || '';
   // The node puts those in front that have most of it, wherever their names stand.
   const first = (!after && /^-(waiting|failures|last_turn_at)$/.exec(sort)?.[1]) || '';
@@ -144,18 +154,31 @@ export function Actors() {
                 type="button"
                 role="tab"
                 aria-selected={one === part}
-                onClick={() => setQuery({ see: one })}
+                onClick={() => setQuery({ see: one, after: null, value: null })}
               >
                 {one}
               </button>
             ))}
           </div>
-          {index && part === 'actors' && (
-            <Search key={kind.name + value} indexes={kind.indexes!} index={index} value={value} />
+          {index && (part === 'actors' || part === 'lists') && (
+            <Search
+              key={kind.name + part + value}
+              noun={part === 'lists' ? 'List' : 'Index'}
+              indexes={indexes}
+              index={index}
+              value={value}
+            />
           )}
         </div>
       )}
       <Gaps of={found.value} />
+      {part === 'lists' && (
+        <div class={chosen ? 'beside' : 'whole'}>
+          <KindList kind={kind!.name} list={index!} value={value} />
+          {panel}
+        </div>
+      )}
+      {part === 'states' && <KindStates kind={kind!.name} />}
       {part === 'shards' && <Shards kind={kind!.name} />}
       {part === 'history' && <HistoryCharts of="kind" name={kind!.name} />}
       {part === 'actors' && (
@@ -205,7 +228,7 @@ export function Actors() {
   );
 }
 
-function Search({ indexes, index, value }: { indexes: string[]; index: string; value: string }) {
+function Search({ noun, indexes, index, value }: { noun: string; indexes: string[]; index: string; value: string }) {
   return (
     <form
       class="end search"
@@ -217,15 +240,20 @@ function Search({ indexes, index, value }: { indexes: string[]; index: string; v
     >
       <select
         name="index"
-        aria-label="Index"
+        aria-label={noun}
         value={index}
-        onChange={event => setQuery({ index: event.currentTarget.value, value: null })}
+        onChange={event => setQuery({ index: event.currentTarget.value, value: null, after: null })}
       >
         {indexes.map(one => (
           <option key={one}>{one}</option>
         ))}
       </select>
-      <input name="value" aria-label="Value in the index" placeholder="exact value" defaultValue={value} />
+      <input
+        name="value"
+        aria-label={`Value in the ${noun.toLowerCase()}`}
+        placeholder="exact value"
+        defaultValue={value}
+      />
       <button type="submit">Find</button>
     </form>
   );

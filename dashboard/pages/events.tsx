@@ -43,6 +43,7 @@ const words: Record<string, [string, Kind]> = {
   signed_in: ['signed in', 'running'],
   action: ['action', 'running'],
   action_refused: ['action refused', 'trying'],
+  state_replaced: ['state replaced', 'running'],
   settings: ['settings', 'running'],
 };
 const wordOf = (kind: string): [string, Kind] => words[kind] ?? [kind, 'stopped'];

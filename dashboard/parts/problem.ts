@@ -191,6 +191,16 @@ function tellOfNode(problem: Problem): ToldProblem {
         title: `The code of ${shortened(namesIn(path)[1] ?? '')} may give a wrong result`,
         detail: `${detail.replace(/^.*? may give a wrong result: /, '')}. To fix this, ${problem.remedy}.`,
       };
+    case 'index_incomplete': {
+      const name = namesIn(path).slice(1);
+      return {
+        ...seen,
+        href: `/actors?name=${encodeURIComponent(`${name[0]}/`)}&actor=${encodeURIComponent(name.join('/'))}`,
+        look: many ? 'See one of them' : 'See the actor',
+        title: `Indexes and lists of ${shortened(name[0] ?? '', 30)} omit ${counted(problem.count ?? 1, 'actor')}`,
+        detail: `${detail}. To fix this, ${problem.remedy}.`,
+      };
+    }
     case 'link':
       return {
         ...seen,

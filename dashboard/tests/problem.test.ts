@@ -82,3 +82,9 @@ test('a problem that this page does not know yet is told in the node’s words',
   assert.equal(tell(aProblem('new_code', '/', 1, 'it ends in 9 days')).title, 'it ends in 9 days');
   assert.equal(headline([aProblem('certificate', '/', 1, 'it ends in 9 days')]).text, 'it ends in 9 days');
 });
+
+test('an incomplete index names its kind, and links to an omitted actor', () => {
+  const told = tell({ ...aProblem('index_incomplete', '/actors/order/7', 3), remedy: 'deploy' });
+  assert.equal(told.title, 'Indexes and lists of order omit 3 actors');
+  assert.equal(told.href, '/actors?name=order%2F&actor=order%2F7');
+});
