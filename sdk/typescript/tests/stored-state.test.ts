@@ -15,7 +15,7 @@ const account = actor('account', {
     add: (turn, m: { cents: number }) => (turn.state.cents += m.cents),
     note(turn, text: string): void {
       turn.maps.notes.set('last', text);
-      turn.remind(account, 'fee', { after: '1h' }).add({ cents: -1 });
+      turn.remind(account, 'fee', { after: '1m' }).add({ cents: -1 });
     },
   },
   queries: { cents: s => s.cents, lastNote: (_s, _m, view) => view.maps.notes.get('last') },
@@ -54,7 +54,7 @@ test('an export moves states, maps and reminders to another cluster, and its imp
   assert.equal((await to.actors.import(lines)).skipped, 3);
   assert.equal((await to.actors.import(lines, { replace: true })).replaced, 3);
   assert.deepEqual(await all(to.actors.export(account)), lines);
-  await to.advance('2h');
+  await to.advance('61s');
   assert.equal(await to.query(account, 'anna').lastNote(), 'hello');
   assert.deepEqual((await to.list(account, { list: 'richest', count: 1 })).rows, [{ id: 'anna', sort: 4, row: null }]);
 });
