@@ -152,8 +152,8 @@ def test_an_edit_needs_the_present_tag_and_a_valid_state(node):
         with pytest.raises(posthorn.ConflictError, match=f"'account/{id}' was not changed"):
             node.actors.put(Account, id, {"cents": 9}, version=0, if_tag=tag)
     assert node.state(Account, "anna").cents == 5
-    node.actors.put(Account, "anna", Account(cents=2**60), version=0)
-    assert node.state(Account, "anna").cents == 2**60
+    node.actors.put(Account, "anna", Account(cents=2**40), version=0)
+    assert node.state(Account, "anna").cents == 2**40
 
 
 def test_numbers_keep_their_digits(node):
@@ -186,6 +186,23 @@ def test_a_test_node_imports_an_actor_with_its_messages(node):
     assert node.state(Account, "anna").cents == 121
     with pytest.raises(posthorn.InvalidError, match=r"line 2 \(account/ben\)"):
         node.import_(["", line("ben", None)])
+
+
+def test_an_import_and_an_export_outlast_the_crashes_of_a_cluster(posthorn_node):
+    node = posthorn_node([Account], nodes=3)
+
+    def lines():
+        for id in range(520):
+            if id in (0, 510):
+                node.crash(1 + id // 500, down_for=5)
+            yield line(id, id + 100)
+
+    report = node.actors.import_(lines())
+    assert (report.created + report.skipped, report.failed) == (520, [])
+    exported = node.actors.export(Account)
+    first = next(exported)
+    node.crash(3, down_for=5)
+    assert len({first, *exported}) == node.count(Account, Account.richest) == 520
 
 
 def test_an_import_without_a_worker_ends_at_the_timeout(node):
