@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 import posthorn
-from posthorn._client import jobs, limits, schedules
+from posthorn._client import jobs, limits, schedules, stored_actors
 from posthorn._client.calls import Call, CallLimits, Calls
 from posthorn._client.deduplication import Deduplication
 from posthorn._environment import REAL_ENVIRONMENT
@@ -131,6 +131,7 @@ def test_a_call_that_the_node_cannot_take_is_not_sent():
         (jobs.Jobs, jobs.AsyncJobs),
         (limits.Limits, limits.AsyncLimits),
         (schedules.Schedules, schedules.AsyncSchedules),
+        (stored_actors.Actors, stored_actors.AsyncActors),
         (TestNode, AsyncTestNode),
     ],
 )

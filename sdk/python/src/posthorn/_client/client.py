@@ -168,9 +168,17 @@ class Client(Blocking[AsyncClient]):
         sort_from: SortKey | None = None,
         sort_before: SortKey | None = None,
     ) -> int: ...
-    def count(self, *args: Any, **kwargs: Any) -> Any:
+    def count(
+        self,
+        workflow: Any,
+        where: Any = ALL_RUNS,
+        value: str | None = None,
+        *,
+        sort_from: SortKey | None = None,
+        sort_before: SortKey | None = None,
+    ) -> RunCount | int:
         """Counts the runs that `search` would find, or the actors that `list` would. A name alone means a workflow."""
-        return complete(self._twin.count(*args, **kwargs))
+        return complete(self._twin.count(workflow, where, value, sort_from=sort_from, sort_before=sort_before))
 
     publish = blocking(AsyncClient.publish)
     find = blocking(AsyncClient.find)
