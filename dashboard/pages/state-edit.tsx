@@ -77,8 +77,7 @@ function EditState({ first }: { first: Stored }) {
     const state = compact(text);
     const found = changesOf(stored.state, state);
     if (found.length === 0) throw new Error('This is the stored state, so there is nothing to store.');
-    // The text has the form of the version that it was first read in.
-    const head = JSON.stringify({ actor: first.actor, version: first.version, ifTag: stored.tag });
+    const head = JSON.stringify({ actor: first.actor, version: stored.version, ifTag: stored.tag });
     const { results } = await askStates<{ results: LineResult[] }>('import', {
       lines: [`${head.slice(0, -1)},"state":${state}}`],
       dryRun: !changes,
@@ -113,7 +112,7 @@ function EditState({ first }: { first: Stored }) {
       run={run}
     >
       <label class="field">
-        <span>State{first.version !== undefined && ` in version ${first.version}`}</span>
+        <span>State{stored.version !== undefined && ` in version ${stored.version}`}</span>
         <textarea rows={10} spellcheck={false} value={text} onInput={event => setText(event.currentTarget.value)} />
       </label>
       <UnknownFields />
@@ -123,6 +122,8 @@ function EditState({ first }: { first: Stored }) {
           <p>
             Nothing was stored, because the state has changed since it was read. Your text is kept, but it would undo
             these changes. Add those that must stay, and compare again.
+            {stored.version !== first.version &&
+              ` The state was migrated, so your text must now fit version ${stored.version}.`}
           </p>
           <Comparison title="Changed meanwhile" all={conflict} />
         </div>

@@ -9,6 +9,7 @@ import {
   askStates,
   Findings,
   Flag,
+  failureText,
   type LineResult,
   Reason,
   retriesMax,
@@ -133,7 +134,9 @@ export function ImportStates() {
         kind="fault"
         all={lines
           .filter(line => !isGood(line) && line.outcome !== 'skipped')
-          .map(line => `Line ${line.number}${line.actor ? `, ${line.actor}` : ''}: ${line.reason}`)}
+          .map(
+            ({ number, actor, reason }) => `Line ${number}${actor ? `, ${failureText(actor, reason)}` : `: ${reason}`}`,
+          )}
       />
       <Findings
         title={report?.isDryRun ? 'Would be replaced' : 'Replaced'}

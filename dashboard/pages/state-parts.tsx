@@ -43,6 +43,10 @@ export function useClosing(): AbortSignal {
   return closing.signal;
 }
 
+/** The node's reason may name the actor, too. */
+export const failureText = (actor: string, reason = ''): string =>
+  `${actor}: ${reason.replace(`actor '${actor}': `, '')}`;
+
 export const shownMax = 100;
 
 export const More = ({ total }: { total: number }) =>

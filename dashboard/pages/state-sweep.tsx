@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { saveFile } from '../parts/download';
 import { Sheet } from '../parts/sheet';
 import { counted, shortened } from '../parts/words';
-import { askStates, type ExportPage, Findings, useClosing } from './state-parts';
+import { askStates, type ExportPage, Findings, failureText, useClosing } from './state-parts';
 
 /** The browser keeps the whole file in memory. */
 export const fileSizeMax = 256e6;
@@ -38,7 +38,7 @@ export function Sweep({ kind, operation }: { kind: string; operation: keyof type
       const text = lines.map(line => `${line}\n`).join('');
       sum = {
         done: sum.done + done,
-        failed: [...sum.failed, ...failed.map(one => `${one.actor}: ${one.reason}`)],
+        failed: [...sum.failed, ...failed.map(one => failureText(one.actor, one.reason))],
         lines: [...sum.lines, text],
         size: sum.size + text.length,
         after: next,

@@ -171,7 +171,7 @@ longTest('an import names bad lines and shows what it would replace, and an expo
 });
 
 longTest('a user who may only read can export, and is offered no change', async () => {
-  await node.ask('PUT', 'users/reader', { password: 'secret', tags: 'management' });
+  await node.ask('PUT', 'users/reader', { password: 'secret', tags: 'monitoring' });
   await node.ask('PUT', 'permissions/%2F/reader', { configure: '', write: '', read: '.*' });
   const { page } = await look(node, statesTab, { user: 'reader', password: 'secret' });
   await button(page, 'Export…').waitFor();
@@ -202,8 +202,21 @@ longTest('a migration continues after an error, and names the actors that fail',
   await page.getByRole('link', { name: 'See the actor' }).click();
   await page.getByRole('heading', { name: 'account/debtor' }).waitFor();
 
-  await page.getByRole('tab', { name: 'states' }).click();
+  // A text that takes up a migration must not be migrated again.
   const sheet = page.getByRole('dialog');
+  await visit(page, '/actors?name=account/&actor=account/n5');
+  await page.getByRole('heading', { name: 'account/n5' }).waitFor();
+  await button(page, 'Edit state…').click();
+  await sheet.getByLabel('State in version 0').fill('{"owner":"Eve","cents":1,"limit":7}');
+  await node.ask('POST', 'actors/ask', { name: 'account/n5', type: 'add', body: { cents: 2 } });
+  await sheet.getByLabel('Reason').fill('limit');
+  await button(sheet, 'Compare').click();
+  await sheet.getByText('must now fit version 1').waitFor();
+  await button(sheet, 'Compare').click();
+  await button(sheet, 'Store the state').click();
+  await until(async () => /"limit":7/.test(await stored('n5')));
+
+  await page.getByRole('tab', { name: 'states' }).click();
   let calls = 0;
   await page.route('**/api/states/migrate', route =>
     ++calls === 2 ? route.fulfill({ status: 500, json: { reason: 'it broke' } }) : route.continue(),
