@@ -129,6 +129,7 @@ test('`posthorn check` reads the states of a node or a file, and fails for an ig
     await command('cents', true, ['--url', node.url]),
     /^1 0 passed.*\n.*'balance' of 1 state, such as account\/anna/,
   );
+  assert.match(await command('cents', true, ['--url', node.url, '--no-states']), /^0 0 passed.*\n$/);
   const input = '{"actor":"account/anna","state":{"cents":1}}';
   assert.equal(
     await command('cents', true, ['--states', '-'], input),

@@ -19,6 +19,7 @@ export interface CheckRequest {
   file?: string;
   /** An export of actors. */
   states?: string;
+  skipsStates?: boolean;
   url?: string;
 }
 
@@ -47,17 +48,17 @@ async function outcomeFor(
   { hooks, ...options }: ConnectOptions,
   strict: boolean,
 ): Promise<{ passed: boolean; text: string }> {
-  const { file, states: statesFile, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
+  const { file, states: statesFile, skipsStates, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
   const readsFiles = file !== undefined || statesFile !== undefined;
   const client = readsFiles ? undefined : await connect(url === undefined ? options : { url });
   const has = (type: typeof ActorKind | typeof WorkflowKind) => kinds.some(kind => ownKind(kind) instanceof type);
-  const stateSource = statesFile === undefined ? has(ActorKind) && client : { file: statesFile };
+  const stateSource = statesFile === undefined ? has(ActorKind) && !skipsStates && client : { file: statesFile };
   const states = stateSource ? await checkActors(kinds, stateSource, { strict }) : undefined;
   // A check that has nothing to read must not pass. `checkRuns` fails for code without a workflow.
   const needsRuns = has(WorkflowKind) || !states || states.refusal !== undefined;
   const runSource = file === undefined ? needsRuns && client : { file };
   const runs = runSource ? await checkRuns(kinds, runSource, { strict, hooks }) : undefined;
   const runsText = runs?.text ?? (has(WorkflowKind) ? 'runs were not checked: add --runs\n' : '');
-  const statesText = states?.text ?? (has(ActorKind) ? 'states were not checked: add --states\n' : '');
+  const statesText = states?.text ?? (has(ActorKind) && !skipsStates ? 'states were not checked: add --states\n' : '');
   return { passed: runs?.passed !== false && !states?.hasFindings, text: runsText + statesText };
 }

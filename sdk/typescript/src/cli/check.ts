@@ -18,6 +18,7 @@ Usage: posthorn check [OPTIONS] [FILE]
   --url URL                Check the runs and states of this node, not the program's
   --runs EXPORT            Check a file of \`workflows export\`, or - for stdin
   --states EXPORT          Check a file of \`actors export\`, or - for stdin
+  --no-states              Check only the runs
 
 If the service is strict, a warning also fails the check.`;
 
@@ -25,6 +26,7 @@ const options = {
   url: { type: 'string' },
   runs: { type: 'string' },
   states: { type: 'string' },
+  'no-states': { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
 
@@ -75,8 +77,10 @@ export async function check(words: string[]): Promise<number> {
   if (second !== undefined) throw new UsageError(`check runs one file, but got '${file}' and '${second}'`);
   if (values.url !== undefined && values.runs !== undefined) throw new UsageError('give either --url or --runs');
   if (values.url !== undefined && values.states !== undefined) throw new UsageError('give either --url or --states');
+  const skipsStates = values['no-states'];
+  if (skipsStates && values.states !== undefined) throw new UsageError('give either --states or --no-states');
   if (values.runs === '-' && values.states === '-') throw new UsageError('only one of --runs and --states can be -');
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
     throw new UsageError(`there is no file '${file}': name your program`);
-  return runProgram(file, { file: values.runs, states: values.states, url: values.url });
+  return runProgram(file, { file: values.runs, states: values.states, skipsStates, url: values.url });
 }
