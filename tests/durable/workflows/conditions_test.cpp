@@ -21,10 +21,12 @@ TEST_CASE_METHOD(world, "one token releases one of two conditions", "[workflow]"
   });
   start();
   node.send<Announce>("run/1");
+  node.advance(1s);
   node.crash_and_restart();
   node.run();
   CHECK(digits() == 1);
   node.send<Announce>("run/1");
+  node.advance(1s);
   CHECK(result() == 0);
   CHECK(digits() == 12);
 }
