@@ -7,6 +7,7 @@
 #include "cli/own_node.hpp"
 #include "cli/rabbitmq/rabbitmqctl_nodes.hpp"
 #include "cli/rabbitmq/rabbitmqctl_syntax.hpp"
+#include "cli/states/state_verbs.hpp"
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/usage_error.hpp"
 #include "net/http/authorization.hpp"
@@ -20,6 +21,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -119,6 +121,13 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"migrate,import-config", "Move a running RabbitMQ here; convert its settings"},
     {"trace,events,alarms", "Trace messages; show past failures, and alarms"},
     {"health,support-bundle", "Check node health; collect data for a bug report"}};
+constexpr std::pair<std::string_view, std::string_view> shared_lines_of_actors[] = {
+    {"kill,restart", "Kill an actor, or stop it gracefully and start it"},
+    {"send,ask", "Send a durable actor a message or a request"},
+    {"shards,reshard", "List or split the shards of a kind or a service"},
+    {"rows,count,versions", "Read a sorted list; count actors, also by version"},
+    {"export,import,edit", "Move states as JSON Lines; correct a state"},
+    {"migrate,republish", "Migrate all states; send them to the feed again"}};
 
 // Commands come before options: a reader looks for what can be done, then for how.
 class commands_first : public CLI::Formatter {
@@ -133,9 +142,12 @@ public:
 
   std::string make_subcommand(const CLI::App* command) const override {
     const bool is_on_top = command->get_parent()->get_parent() == nullptr;
-    for (const auto& [names, help] : shared_lines) {
+    std::span<const std::pair<std::string_view, std::string_view>> lines;
+    if (is_on_top) lines = shared_lines;
+    if (command->get_parent()->get_name() == "actors") lines = shared_lines_of_actors;
+    for (const auto& [names, help] : lines) {
       const auto all = words_of(names);
-      if (!is_on_top || std::find(all.begin(), all.end(), command->get_name()) == all.end()) continue;
+      if (std::find(all.begin(), all.end(), command->get_name()) == all.end()) continue;
       if (command->get_name() != all.front()) return {};
       auto line = "  " + std::string{names};
       line.resize(get_column_width(), ' ');
@@ -209,6 +221,10 @@ bool is_workers_run(const CLI::App& command) {
   return command.get_name() == "workers" && command.got_subcommand("run");
 }
 
+bool reads_a_backup(const CLI::App& command) {
+  return command.get_name() == "actors" && command.get_subcommand("export")->count("--from-backup") != 0;
+}
+
 command_reach reach_of(CLI::App& command) {
   const auto& name = command.get_name();
   const auto has_flag = [&](const char* flag) {
@@ -229,6 +245,7 @@ command_reach reach_of(CLI::App& command) {
 exit_code run_parsed(CLI::App& app, command_context& context, const std::string& password_file) {
   auto& command = *app.get_subcommands().front();
   const auto& asked = command.get_name();
+  if (reads_a_backup(command)) return context.action();
   const bool needs_user = std::find(alone.begin(), alone.end(), asked) == alone.end() ||
                           app.get_subcommand("backup")->count("--cluster") != 0;
   if (!needs_user && asked != "health") {
@@ -318,6 +335,9 @@ void add_commands(CLI::App& app, command_context& context) {
   add_durable(app, context);
   add_actor_lifecycle(app, context);
   add_shards(app, context);
+  for (const auto add :
+       {add_state_lists, add_state_export, add_state_import, add_state_edit, add_state_sweeps})
+    add(*app.get_subcommand("actors"), context);
   add_workflows(app, context);
   add_call_limits(app, context);
   add_run_search(app, context);

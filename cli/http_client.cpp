@@ -272,4 +272,13 @@ result<http_answer> http_order_ok(const node_access& access, const http_order& o
   return refusal_of(access, *answer);
 }
 
+result<http_answer> http_order_or_overload(const node_access& access, const http_order& order,
+                                           std::chrono::milliseconds timeout) {
+  auto answer = talk_to(access, order, timeout);
+  if (!answer || (answer->status >= 200 && answer->status < 300)) return answer;
+  auto out = refusal_of(access, *answer);
+  if (answer->status == 503 || answer->status == 504) out.code = errc::overloaded;
+  return out;
+}
+
 }  // namespace posthorn

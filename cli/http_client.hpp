@@ -71,6 +71,9 @@ struct http_order {
 // Its answer, when it was carried out; else an error that says what to do.
 result<http_answer> http_order_ok(const node_access& access, const http_order& order,
                                   std::chrono::milliseconds timeout = std::chrono::seconds{30});
+// The same, but the error is `overloaded` for 503 and 504, so that the caller can repeat the request.
+result<http_answer> http_order_or_overload(const node_access& access, const http_order& order,
+                                           std::chrono::milliseconds timeout);
 
 using http::percent_encoded;
 

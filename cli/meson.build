@@ -1,4 +1,4 @@
-# posthorn, the command line. It needs no CAF. Its hot code is the load that `posthorn bench` generates.
+# posthorn, the command line. Its hot code is the load that `posthorn bench` generates.
 subdir('templates')
 cli_settings = {'include_directories': root_inc,
   'dependencies': [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, amqp10_codec_dep, zmtp_codec_dep, cli11_dep,
@@ -10,7 +10,7 @@ cli = static_library('cli',
   'bench/topology_plan.cpp', 'bench/zmtp_client.cpp',
   override_options: hot_code, cpp_pch: small_pch['json'], kwargs: cli_settings)
 cli_cold = static_library('cli_cold',
-  'api_request.cpp', 'command_line.cpp', 'http_client.cpp', 'own_node.cpp', 'usage_error.cpp', 'bench/bench.cpp',
+  'api_request.cpp', 'command_line.cpp', 'http_client.cpp', 'own_node.cpp', 'temporary_directory.cpp', 'usage_error.cpp', 'bench/bench.cpp',
   'bench/bench_report.cpp', 'bench/idle_load.cpp', 'bench/process_memory.cpp', 'cluster/backup_plan.cpp',
   'cluster/cluster.cpp', 'cluster/cluster_backup.cpp', 'cluster/cluster_maintenance.cpp', 'cluster/cluster_recover.cpp',
   'cluster/cluster_recover_directory.cpp', 'cluster/cluster_status.cpp', 'cluster/former_node.cpp',
@@ -40,7 +40,15 @@ cli_cold = static_library('cli_cold',
   'support/tar_archive.cpp', 'commands/transactions.cpp',
   override_options: cold_code + ('unity_size=50' in cold_code ? ['unity_size=55'] : []),  # two units by default
   cpp_pch: small_pch['command'], kwargs: cli_settings)
-cli_dep = declare_dependency(link_with: [cli, cli_cold], include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
+# Only these need durable/, to export the actors of a backup.
+cli_states = static_library('cli_states',
+  'states/actor_messages.cpp', 'states/backup_states.cpp', 'states/import_comparison.cpp', 'states/import_lines.cpp',
+  'states/line_reader.cpp', 'states/state_calls.cpp', 'states/state_edit.cpp', 'states/state_export.cpp',
+  'states/state_import.cpp', 'states/state_lists.cpp', 'states/state_sweeps.cpp', 'states/state_text.cpp',
+  'terminal/confirmation.cpp',
+  override_options: cold_code, include_directories: root_inc, dependencies: [durable_dep, cli11_dep])
+cli_dep = declare_dependency(link_with: [cli, cli_cold, cli_states], include_directories: root_inc,
+  dependencies: [node_base_dep, amqp_client_dep, durable_dep])
 
 posthorn_program = executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: cli_dep,
   link_whole: is_quick ? [cli, amqp_client, net, amqp091_codec, mqtt_codec, stomp_codec, amqp10_codec, zmtp_codec, mailbox, base] : [],

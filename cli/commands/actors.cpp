@@ -306,7 +306,7 @@ void add_actors_events(CLI::App& actors, command_context& context) {
 }  // namespace
 
 void add_actors(CLI::App& app, command_context& context) {
-  auto* actors = app.add_subcommand("actors", "Inspect the supervision tree; kill or restart actors");
+  auto* actors = app.add_subcommand("actors", "Inspect and control actors; move or edit states");
   actors->require_subcommand(1);
   actors->fallthrough();
   const auto options = std::make_shared<actors_options>();

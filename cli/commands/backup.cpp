@@ -1,11 +1,12 @@
 // posthorn backup: copies the store of a node, which may run meanwhile, into a directory, a file or a pipe; or all that a
-// cluster has, into a directory or a file.
+// cluster has, in the same ways.
 // posthorn restore: makes a data directory of such a copy.
 // posthorn compact: puts such a copy, which has no free pages, in the place of the store.
 #include "persist/tools/backup.hpp"
 #include "base/version.hpp"
 #include "cli/cluster/cluster_backup.hpp"
 #include "cli/command.hpp"
+#include "cli/temporary_directory.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/terminal/work_progress.hpp"
@@ -98,11 +99,15 @@ result<std::uint64_t> write_to_file(const backup_options& options,
   return size;
 }
 
+result<void> check_output_takes_backup() {
+  if (::isatty(STDOUT_FILENO) != 1) return {};
+  return refused("cannot write a backup to a terminal: redirect it to a file or a program");
+}
+
 result<std::uint64_t> copy_to_target(const backup_options& options,
                                      const std::function<void(std::uint64_t)>& on_progress) {
   if (options.to == standard) {
-    if (::isatty(STDOUT_FILENO) == 1)
-      return refused("cannot write a backup to a terminal: redirect it to a file or a program");
+    if (auto r = check_output_takes_backup(); !r) return r.error();
     return write_archive(
         {options.from, STDOUT_FILENO, "standard output", note_of_now(), options.rate_mib << 20}, on_progress);
   }
@@ -165,8 +170,7 @@ result<void> write_note(const fs::path& directory, const cluster_copy& copy) {
 // A file is made of a store, which grows in a directory beside it.
 result<cluster_copy> fetch_cluster(const command_context& context, const backup_options& options,
                                    const std::function<void(std::uint64_t)>& on_progress) {
-  if (options.to.empty() || options.to == standard)
-    return refused("a cluster backup cannot go to standard output: name a directory or NAME.posthorn");
+  if (options.to.empty()) return refused("the target is empty: name a directory, NAME.posthorn or -");
   const bool is_file = options.to.ends_with(file_ending);
   const fs::path directory{is_file ? options.to + ".parts" : options.to};
   std::error_code failed;
@@ -191,38 +195,62 @@ result<cluster_copy> fetch_cluster(const command_context& context, const backup_
   return copy;
 }
 
+// The stream is made of a store, which grows in a temporary directory. `size` becomes that of the stream.
+result<cluster_copy> pipe_cluster(const command_context& context, backup_options options,
+                                  const std::function<void(std::uint64_t)>& on_progress,
+                                  std::uint64_t& size) {
+  if (auto r = check_output_takes_backup(); !r) return r.error();
+  const auto directory = temporary_directory::make();
+  if (!directory) return directory.error();
+  options.to = (*directory)->path();
+  auto copy = fetch_cluster(context, options, on_progress);
+  if (!copy && copy.error().code == errc::overloaded)
+    return overloaded(copy.error().text + "; TMPDIR chooses the directory");
+  if (!copy) return copy;
+  const auto written =
+      write_archive({options.to, STDOUT_FILENO, "standard output", note_of(*copy), options.rate_mib << 20});
+  if (!written) return written.error();
+  size = *written;
+  return copy;
+}
+
 exit_code copy_cluster(const command_context& context, const backup_options& options) {
   work_progress progress{context.err, "MiB", 0, context.is_json};
   const auto begin = std::chrono::steady_clock::now();
-  const auto copy =
-      fetch_cluster(context, options, [&](std::uint64_t fetched) { progress.show(fetched >> 20); });
+  const auto on_progress = [&](std::uint64_t fetched) { progress.show(fetched >> 20); };
+  const bool is_piped = options.to == standard;
+  std::uint64_t size = 0;
+  const auto copy = is_piped ? pipe_cluster(context, options, on_progress, size)
+                             : fetch_cluster(context, options, on_progress);
   progress.clear();
   if (!copy) return failed_copy(context, copy.error());
   const auto took = std::chrono::steady_clock::now() - begin;
-  const bool is_file = options.to.ends_with(file_ending);
+  const bool is_file = is_piped || options.to.ends_with(file_ending);
+  auto& out = is_piped ? context.err : context.out;
   std::error_code unknown;
-  const std::uint64_t size = is_file ? fs::file_size(options.to, unknown) : size_of_store(options.to);
+  if (!is_piped) size = is_file ? fs::file_size(options.to, unknown) : size_of_store(options.to);
   for (const auto& gap : copy->gaps)
     context.err << "posthorn: the backup is partial: " << printable(gap) << '\n';
   if (!context.is_json) {
-    tell(context.out, false,
-         options.to + " is a " + (copy->gaps.empty() ? "whole" : "partial") + " backup of the cluster", "",
-         options.to, size, took);
-    context.out << "nodes " << copy->node_count << ", groups " << copy->group_count << ", messages "
-                << with_thousands(copy->message_count) << "; snapshots taken within " << copy->spread.count()
-                << " ms\n";
+    tell(out, false,
+         (is_piped ? "standard output" : options.to) + " is a " + (copy->gaps.empty() ? "whole" : "partial") +
+             " backup of the cluster",
+         "", options.to, size, took);
+    out << "nodes " << copy->node_count << ", groups " << copy->group_count << ", messages "
+        << with_thousands(copy->message_count) << "; snapshots taken within " << copy->spread.count()
+        << " ms\n";
     return exit_code::ok;
   }
-  context.out << boost::json::serialize(boost::json::object{
-                     {is_file ? "file" : "directory", options.to},
-                     {"bytes", size},
-                     {"seconds", std::chrono::duration<double>(took).count()},
-                     {"nodes", copy->node_count},
-                     {"groups", copy->group_count},
-                     {"messages", copy->message_count},
-                     {"moments_within_ms", copy->spread.count()},
-                     {"missing", boost::json::array(copy->gaps.begin(), copy->gaps.end())}})
-              << '\n';
+  out << boost::json::serialize(
+             boost::json::object{{is_file ? "file" : "directory", options.to},
+                                 {"bytes", size},
+                                 {"seconds", std::chrono::duration<double>(took).count()},
+                                 {"nodes", copy->node_count},
+                                 {"groups", copy->group_count},
+                                 {"messages", copy->message_count},
+                                 {"moments_within_ms", copy->spread.count()},
+                                 {"missing", boost::json::array(copy->gaps.begin(), copy->gaps.end())}})
+      << '\n';
   return exit_code::ok;
 }
 

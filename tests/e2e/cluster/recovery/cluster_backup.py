@@ -415,7 +415,7 @@ def test_bad_input_is_refused(t):
     refused(t, ["administrator"], "--user", "anna", "--password", "secret", *backup_command(one, target))
     refused(t, ["does not let the user"], "--password", "wrong", *backup_command(one, target))
     refused(t, ["is standalone"], *backup_command(t.node(), target))
-    refused(t, ["name a directory"], *backup_command(one, "-"))
+    refused(t, ["name a directory"], *backup_command(one, ""))
     refused(t, ["there is already a"], *backup_command(one, two.data_dir))
     refused(t, ["cannot create"], *backup_command(one, os.path.join(one.log_path, "below")))
     for words in (["--cluster"], ["a", "--cluster", "b"], ["a", "b", "--partial"]):
