@@ -40,6 +40,7 @@ std::optional<error> failure_in_reply(const item& reply, const item& call) {
   if (const auto code = given.text_or("error"); !code.empty()) {
     const std::string text{given.text_or("text", code)};
     if (code == "timeout") return error{errc::unreachable, text, error_detail::timeout};
+    if (code == "conflict") return error{errc::refused, text, error_detail::conflict};
     if (code == "not_found") return error{errc::refused, text, error_detail::not_found};
     return error{errc::refused, text, code == "forbidden" ? error_detail::forbidden : error_detail::none};
   }

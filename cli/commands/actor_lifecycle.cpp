@@ -14,7 +14,7 @@ namespace {
 struct lifecycle_options {
   std::string name, index, value, after;
   std::uint64_t count = 100;
-  bool is_prefix = false;
+  bool is_prefix = false, has_all_traces = false;
 };
 
 exit_code search_by_index(const command_context& c, const lifecycle_options& o) {
@@ -30,7 +30,8 @@ exit_code search_by_index(const command_context& c, const lifecycle_options& o) 
 
 exit_code forget_durable(const command_context& c, const lifecycle_options& o) {
   boost::json::object body{{o.is_prefix ? "prefix" : "name", o.name}};
-  std::uint64_t count = 0;
+  if (o.has_all_traces) body["all_traces"] = true;
+  std::uint64_t count = 0, message_count = 0, reply_count = 0, letter_count = 0;
   for (bool has_more = true; has_more;) {
     const auto came = http_order_ok(c.access, {"POST", "/api/actors/forget", json_text(body)});
     const auto page = came ? json_value(came->body) : came.error();
@@ -40,12 +41,22 @@ exit_code forget_durable(const command_context& c, const lifecycle_options& o) {
       return c.fail(page.error());
     }
     count += number_at(*page, "forgotten");
+    message_count += number_at(*page, "messages");
+    reply_count += number_at(*page, "replies");
+    letter_count += number_at(*page, "dead_letters");
     body["after"] = part(*page, "next");
     has_more = !body["after"].is_null();
   }
-  if (c.is_json) return show_json(c, boost::json::object{{"forgotten", count}});
-  if (!c.is_quiet)
-    c.out << with_thousands(count) << (count == 1 ? " actor is" : " actors are") << " forgotten\n";
+  boost::json::object totals{{"forgotten", count}};
+  if (o.has_all_traces)
+    totals.insert({{"messages", message_count}, {"replies", reply_count}, {"dead_letters", letter_count}});
+  if (c.is_json) return show_json(c, totals);
+  if (c.is_quiet) return exit_code::ok;
+  c.out << with_thousands(count) << (count == 1 ? " actor is" : " actors are") << " forgotten\n";
+  if (o.has_all_traces)
+    c.out << "erased messages: " << with_thousands(message_count)
+          << ", replies: " << with_thousands(reply_count)
+          << ", dead letters: " << with_thousands(letter_count) << '\n';
   return exit_code::ok;
 }
 
@@ -68,6 +79,8 @@ void add_actor_lifecycle(CLI::App& app, command_context& context) {
       add_verb(group, context, "forget", "Erase a durable actor for good", forget_durable);
   forget->add_option("NAME", whom->name, "Actor name, such as order/7")->required()->option_text(" ");
   forget->add_flag("--prefix", whom->is_prefix, "Erase all actors whose names start with NAME");
+  forget->add_flag("--all-traces", whom->has_all_traces,
+                   "Also erase recorded replies, messages, dead letters and the children of runs");
 }
 
 }  // namespace posthorn

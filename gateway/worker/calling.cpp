@@ -8,6 +8,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
+#include "durable/turns/recorded_replies.hpp"
 #include "durable/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
@@ -213,6 +214,8 @@ void calling::start_send(std::int64_t id, const workers::item& call) {
   const workers::call_origin from{.account = account_,
                                   .user = user_for_run(node_, session_.permissions().who(), call)};
   auto message = workers::envelope_of_call(call, from);
+  if (workers::fields{call}.has("key") && !check_actor_rights(*message) && is_known_conflict(node_, *message))
+    return out_.send(workers::conflict_item(id));
   std::string receiver{message->exchange().empty() ? message->routing_key() : ""};
   if (const auto no = publish(std::move(message))) return refuse(id, *no);
   sends_.push_back({channel_.published.last(), id, node_.now(), std::move(receiver)});

@@ -8,6 +8,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/client/call_admission.hpp"
 #include "durable/controls/core/control_hub.hpp"
+#include "durable/turns/recorded_replies.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -213,6 +214,7 @@ open_call start_call(simulated_nodes& nodes, const running_node& via, const item
   // This also checks a request, before the client waits for its reply.
   auto message = workers::envelope_of_call(call, {test_account});
   if (verb == workers::call_verb::request) return open_request{nodes, via, call};
+  if (is_known_conflict(via.context, *message)) return ready_reply(workers::conflict_item(id));
   return reply_when_done(id, via.calls.publish_envelope(std::move(message)));
 }
 

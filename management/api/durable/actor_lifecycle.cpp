@@ -4,6 +4,7 @@
 //   POST /api/actors/forget   {"name": "order/7"}, or {"prefix": "order/2025", "after": NAME}; "all_traces": true
 //
 // A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
+// With all traces, the request becomes the control call "actors.forget".
 #include "base/readable_text.hpp"
 #include "durable/kinds/forgetting.hpp"
 #include "management/api/core/background_request.hpp"

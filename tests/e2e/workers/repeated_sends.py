@@ -1,0 +1,50 @@
+"""Sends that repeat an idempotency key: docs/services/sdk.md."""
+from typing import Any
+
+from applications import GUEST, WITHIN, request
+from harness import equal, poll, require
+from management import door
+from worker_calls import count
+from worker_client import actor, body, caller, manifest, worker
+
+SHOP = manifest("shop", actor("stock", "add", queries=["left"]), shards=1)
+
+
+def dead_letters(node: Any) -> list[Any]:
+    got = request(node, "POST", "/api/queues/%2F/stock.dead/get", {"count": 10, "ackmode": "ack_requeue_true", "encoding": "auto"}, GUEST)
+    return list(got.body) if got.status == 200 else []
+
+
+def test_a_send_with_a_used_key_fails_or_becomes_a_dead_letter(t: Any) -> None:
+    node = t.node()
+    worker(t, node, SHOP).close()
+    client = caller(t, node)
+    for number in (1, 1, 2):
+        client.tell("stock/lamp", "add", {"n": number}, key="k")
+    worker(t, node, SHOP).serve(count)
+    letter, = poll("the conflict is a dead letter", lambda: dead_letters(node), WITHIN)
+    equal(letter["payload"], body({"n": 2}).decode())
+    require("idempotency key was already used" in letter["properties"]["headers"]["x-last-death-text"], letter)
+    equal(client.call("send", to="stock/lamp", type="add", body=body({"n": 3}), key="k").get("error"), "conflict")
+    client.tell("stock/lamp", "add", {"n": 1}, key="k")
+    equal((client.request("stock/lamp", "add"), len(dead_letters(node))), (2, 1))
+
+
+def test_a_repeated_delayed_send_waits_once(t: Any) -> None:
+    node = t.node()
+    worker(t, node, SHOP).close()
+
+    def send_all() -> list[Any]:
+        client = caller(t, node)
+        for to, number, identity in (("lamp", 1, {"key": "k"}), ("lamp", 2, {"key": "k"}), ("desk", 1, {"key": "k"}),
+                                     ("lamp", 1, {"sender": "s", "number": 1}), ("lamp", 1, {"sender": "s", "number": 2})) * 2:
+            client.tell("stock/" + to, "add", {"n": number}, delay=3_600_000, **identity)
+        return list(door(node).ask("GET", "delayed/%2F/posthorn.scheduled"))
+
+    equal(len(send_all()), 5)
+    node.kill()
+    node.start()
+    waiting = send_all()
+    equal(len(waiting), 5)
+    require(request(node, "DELETE", "/api/delayed/%2F/posthorn.scheduled/" + waiting[0]["id"], user=GUEST).status < 300, "the cancellation")
+    equal(len(send_all()), 4, "a repetition does not undo the cancellation")
