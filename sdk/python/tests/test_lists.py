@@ -148,6 +148,11 @@ def test_mistakes_in_a_definition_are_found_at_once():
         posthorn.actor("box", changes_tombstones=True)
 
 
+def test_an_actor_is_forgotten_once(node):
+    assert node.actors.forget(Order, "a", all_traces=True) == 1
+    assert node.actors.forget("order", "a") == 0
+
+
 def test_the_feed_has_revisions_and_tombstones_and_can_be_sent_again(node):
     node.call(Order.erase, "a")
     assert node.actors.republish(Order) == posthorn.SweepReport(4)

@@ -12,6 +12,7 @@ export type {
   ActorFailure,
   Actors,
   ExportOptions,
+  ForgetOptions,
   PutOptions,
   StoredState,
   SweepOptions,

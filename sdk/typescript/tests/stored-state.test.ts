@@ -128,6 +128,16 @@ test('`migrate` stores the new version, and passes an actor whose migration thro
   assert.match((await node.actors.import([{ ...lineOf('old', -1), version: 0 }])).failed[0]!.reason, /in debt/);
 });
 
+test('an actor is forgotten with its recorded replies, and a send learns of a conflict', async t => {
+  const node = await virtualNode(t, [account]);
+  await node.call(account, 'anna').add({ cents: 5 }, { key: 'k' });
+  await assert.rejects(node.send(account, 'anna').add({ cents: 6 }, { key: 'k' }), { code: 'conflict' });
+  assert.equal(await node.actors.forget(account, 'anna'), 1);
+  assert.equal(await node.call(account, 'anna').add({ cents: 5 }, { key: 'k' }), 5);
+  assert.equal(await node.actors.forget(account, 'anna', { allTraces: true }), 0);
+  await assert.rejects(node.call(account, 'anna').add({ cents: 5 }, { key: 'k' }), /forgotten with all traces/);
+});
+
 test('the feed has revisions, republished states and tombstones', async t => {
   const fed = actor('fed', {
     state: { n: 0 },

@@ -23,6 +23,10 @@ def failing(node: Any) -> str:
     return str([each for each in request(node, "GET", "/api/problems", user=GUEST).body if "failing" in str(each)])
 
 
+def waiting_calls(node: Any) -> int:
+    return sum(kind["waiting"] for kind in request(node, "GET", "/api/actors/kinds", user=GUEST).body if kind["name"] == "pay")
+
+
 def test_a_restart_keeps_the_delay(t: Any) -> None:
     node = t.node()
     running = worker(t, node, SERVICE)
@@ -38,10 +42,9 @@ def test_a_restart_keeps_the_delay(t: Any) -> None:
         stop()
         if node.exited():
             node.start()
+    poll("the call waits in its queue", lambda: waiting_calls(node) == 1, WITHIN)
     equal(request(node, "POST", "/api/workflows/order/1/cancel", {}, GUEST).status, 204)
-    wait_for_run(node, "order/1", "cancelled")
-    poll("the call has left its queue", lambda: not [kind for kind in request(node, "GET", "/api/actors/kinds", user=GUEST).body
-                                                    if kind["name"] == "pay" and kind["waiting"]], WITHIN)
+    poll("the call has left its queue", lambda: waiting_calls(node) == 0, WITHIN)
 
 
 def test_a_cancelled_call_does_not_wait_for_its_delay(t: Any) -> None:

@@ -58,6 +58,11 @@ export interface SweepOptions extends WaitOptions {
   onProgress?: (report: SweepReport) => void;
 }
 
+export interface ForgetOptions extends WaitOptions {
+  /** Also erases recorded replies, waiting and delayed messages, dead letters, and the children of a run. */
+  allTraces?: boolean;
+}
+
 interface Page {
   failed: ActorFailure[];
   next: string | null;
@@ -144,6 +149,13 @@ export class Actors {
   /** Sends each state to the kind's change feed again, with a new revision. */
   republish(kind: Kind, options: SweepOptions = {}): Promise<SweepReport> {
     return this.#sweep('actors.republish', kind, options);
+  }
+
+  /** Erases an actor or a run for good. Resolves with the number of actors that existed, including children. */
+  async forget(kind: Kind, id: string, options: ForgetOptions = {}): Promise<number> {
+    const { allTraces, ...wait } = options;
+    const args = { name: addressOf(kind, id), allTraces };
+    return (await this.requests.control<{ forgotten: number }>('actors.forget', args, 'idempotent', wait)).forgotten;
   }
 
   async #sweep(op: string, kind: Kind, { prefix, onProgress, ...wait }: SweepOptions): Promise<SweepReport> {

@@ -133,6 +133,17 @@ class AsyncActors:
         """Sends each state to the change feed, with a new revision."""
         return await self._sweep("republish", _prefix_of(kind, prefix), on_progress)
 
+    async def forget(self, kind: object, id: str, *, all_traces: bool = False) -> int:
+        """Erases an actor or a run for good. Returns the number of actors that existed, including children.
+
+        Args:
+            kind: The class of an actor, a workflow, or the name of either.
+            all_traces: Also erases recorded replies, waiting and delayed messages, dead letters, and a run's children.
+        """
+        name = address_of(kind, id)
+        reply = await self._requests.stored_state("forget", "idempotent", name=name, allTraces=all_traces)
+        return int(reply["forgotten"])
+
     async def _sweep(self, op: str, prefix: str, on_progress: Callable[[SweepReport], object] | None) -> SweepReport:
         report, after = SweepReport(), None
         while True:
@@ -170,6 +181,7 @@ class Actors(Blocking[AsyncActors]):
     import_ = blocking(AsyncActors.import_)
     migrate = blocking(AsyncActors.migrate)
     republish = blocking(AsyncActors.republish)
+    forget = blocking(AsyncActors.forget)
 
 
 class _Export(AsyncIterator[str]):
