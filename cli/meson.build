@@ -1,4 +1,4 @@
-# posthorn, the command line. Its hot code is the load that `posthorn bench` generates.
+# posthorn, the command line. It needs no CAF. Its hot code is the load that `posthorn bench` generates.
 subdir('templates')
 cli_settings = {'include_directories': root_inc,
   'dependencies': [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, amqp10_codec_dep, zmtp_codec_dep, cli11_dep,
@@ -40,15 +40,15 @@ cli_cold = static_library('cli_cold',
   'support/tar_archive.cpp', 'commands/transactions.cpp',
   override_options: cold_code + ('unity_size=50' in cold_code ? ['unity_size=55'] : []),  # two units by default
   cpp_pch: small_pch['command'], kwargs: cli_settings)
-# Only these need durable/, to export the actors of a backup.
+# Only these need headers of durable/, to export the actors of a backup.
 cli_states = static_library('cli_states',
   'states/actor_messages.cpp', 'states/backup_states.cpp', 'states/import_comparison.cpp', 'states/import_lines.cpp',
   'states/line_reader.cpp', 'states/state_calls.cpp', 'states/state_edit.cpp', 'states/state_export.cpp',
   'states/state_import.cpp', 'states/state_lists.cpp', 'states/state_sweeps.cpp', 'states/state_text.cpp',
   'terminal/confirmation.cpp',
-  override_options: cold_code, include_directories: root_inc, dependencies: [durable_dep, cli11_dep])
-cli_dep = declare_dependency(link_with: [cli, cli_cold, cli_states], include_directories: root_inc,
-  dependencies: [node_base_dep, amqp_client_dep, durable_dep])
+  override_options: cold_code, include_directories: root_inc, dependencies: [durable_headers_dep, node_base_dep, cli11_dep])
+cli_dep = declare_dependency(link_with: [cli, cli_cold, cli_states, actor_lines], include_directories: root_inc,
+  dependencies: [node_base_dep, amqp_client_dep])
 
 posthorn_program = executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: cli_dep,
   link_whole: is_quick ? [cli, amqp_client, net, amqp091_codec, mqtt_codec, stomp_codec, amqp10_codec, zmtp_codec, mailbox, base] : [],

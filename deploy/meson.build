@@ -44,7 +44,7 @@ endif
 # libposthorn: the runtime for programs of one's own, whose actors then have durable mailboxes and supervisors. CAF is
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
-  posthorn_parts = [hot_libraries, amqp_client, client, worker_client, posthorn_api, cluster_simulator, durable_controls,
+  posthorn_parts = [hot_libraries, amqp_client, client, worker_client, posthorn_api, cluster_simulator, durable_controls, actor_lines,
     access_cold, persist_cold, broker_cold, durable_cold, cluster_core_cold, cluster_cold, gateway_cold, management_api_cold, management_cold,
     mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema,
     posthorn_run, node, node_base, test_server]

@@ -59,7 +59,7 @@ durable_cold = static_library('durable_cold',
   'workflows/reset_plan.cpp', 'workflows/run_cleanup.cpp', 'workflows/run_reset.cpp',
   'activities/call_waits.cpp', 'turns/wait_checks.cpp', 'workflows/run_waits.cpp',
   'workflows/run_report.cpp', 'workers/worker_side/schema_description.cpp', 'workers/worker_side/service_description.cpp', 'workflows/run_links.cpp',
-  'workflows/value_layout.cpp', 'kinds/kind_hooks.cpp', 'handler/durable_actor_states.cpp', 'state/actor_export.cpp', 'state/actor_line.cpp',
+  'workflows/value_layout.cpp', 'kind_hooks.cpp', 'handler/durable_actor_states.cpp',
   'kinds/sweep_record.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
@@ -76,4 +76,8 @@ durable_controls = static_library('durable_controls',
   'controls/states/led_changes.cpp', 'controls/states/led_states.cpp', 'controls/states/state_feature.cpp', 'controls/states/state_requests.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
-durable_dep = declare_dependency(link_with: [durable, durable_controls, durable_cold, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)
+# The command line links this without the rest, which would add 12 MB to it.
+durable_headers_dep = broker_dep.partial_dependency(compile_args: true, includes: true, sources: true)
+actor_lines = static_library('actor_lines', 'state/actor_export.cpp', 'state/actor_line.cpp', workflow_capnp[1],
+  include_directories: root_inc, dependencies: durable_headers_dep, override_options: cold_code)
+durable_dep = declare_dependency(link_with: [durable, durable_controls, durable_cold, actor_lines, lease_schema], sources: lease_capnp[1], dependencies: broker_dep)

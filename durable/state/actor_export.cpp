@@ -1,14 +1,13 @@
-// Writes the line of an actor. actor_line.cpp reads it.
+// Writes the line of an actor. actor_line.cpp reads it. The command line links both, so they use nothing else of durable/.
+#include "access/service_schemas.hpp"
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/url.hpp"
 #include "broker/interfaces/actor_directory.hpp"
-#include "durable/encoding/known_types.hpp"
-#include "durable/kinds/actor_command.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/state/actor_line.hpp"
-#include "durable/turns/turn.hpp"
-#include "durable/workflows/workflow_handlers.hpp"
+#include "durable/workflow.capnp.h"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 #include "persist/lmdb/keys.hpp"
@@ -68,7 +67,7 @@ std::string state_fields(std::string_view name, const actor_state& stored, const
   if (!stored.state.empty()) out += R"(,"version":)" + std::to_string(stored.schema_version);
   out += R"(,"tag":")" + tag_text(tag_of(stored)) + '"';
   if (const auto json = state_as_json(stored, kind)) return out + R"(,"state":)" + *json;
-  return out + R"(,"stateType":")" + type_text(stored.type) + R"(","stateBytes":)" +
+  return out + R"(,"stateType":")" + schema_id_text(stored.type) + R"(","stateBytes":)" +
          base64_string(stored.state);
 }
 
@@ -101,8 +100,9 @@ std::string reminder_text(const timer_record& timer, const export_options& optio
   const auto& message = *timer.message;
   auto out = R"({"name":)" + json_string(timer.name) + R"(,"type":)" +
              json_string(text_property(message.properties(), property::type).value_or(""));
-  out += body_format_of(message) == body_format::json ? R"(,"body":)" + on_one_line(as_text(message.body()))
-                                                      : R"(,"bytes":)" + base64_string(message.body());
+  out += text_property(message.properties(), property::content_type) == "application/json"
+             ? R"(,"body":)" + on_one_line(as_text(message.body()))
+             : R"(,"bytes":)" + base64_string(message.body());
   const auto headers = decode_table(headers_of(message.properties()));
   if (const auto* const cron = headers ? headers->find(schedule_header) : nullptr)
     return out + R"(,"cron":)" + json_string(as_string(*cron).value_or("")) + '}';
@@ -129,7 +129,7 @@ result<std::string> reminder_field(const store& from, const actor_state& stored,
 }
 
 result<void> check_exportable(const store& from, const actor_state& stored) {
-  if (stored.type == workflows::run_schema().getProto().getId())
+  if (stored.type == capnp::typeId<stored_workflow::Run>())
     return refused("it is the run of a workflow: use `posthorn workflows export`");
   if (stored.state.size() > actor_line::size_max) return too_large_for_line();
   if (stored.type == json_state_type) return {};
@@ -185,7 +185,9 @@ bool has_had_turn(const actor_state& stored) noexcept {
 }
 
 bool is_reminder_of_code(const timer_record& timer, mailbox_id of) {
-  return timer.message && !order_text::in(*timer.message) && !timer.name.starts_with(question_prefix(of));
+  // The node's commands have an exchange.
+  return timer.message && timer.message->exchange().empty() &&
+         !timer.name.starts_with(std::string{requests::question_start} + std::to_string(of.value) + '-');
 }
 
 std::uint64_t tag_of(const actor_state& stored) {
@@ -194,6 +196,6 @@ std::uint64_t tag_of(const actor_state& stored) {
                                  1);
 }
 
-std::string tag_text(std::uint64_t tag) { return type_text(tag).substr(2); }
+std::string tag_text(std::uint64_t tag) { return schema_id_text(tag).substr(2); }
 
 }  // namespace posthorn

@@ -1,6 +1,6 @@
 #include "posthorn/slim/service.hpp"
 
-#include "durable/kinds/kind_hooks.hpp"
+#include "durable/kind_hooks.hpp"
 
 #include <algorithm>
 

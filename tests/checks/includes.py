@@ -31,12 +31,12 @@ LAYERS = {
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "node": ["config", "processes", "test_server"],
     "posthorn": ["slim"],
-    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "support", "commands"],
+    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "support", "states", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".
 CHILDREN = {"": list(LAYERS), **LAYERS,
             "broker/queues": ["writing", "reservations", "clients", "dead_letters", "replication", "repair", "loading", "topology"],
-            "durable/controls": ["core", "schedules", "limits", "search"],
+            "durable/controls": ["core", "schedules", "limits", "search", "states"],
             "durable/workers": ["protocol", "dispatcher", "node_side", "worker_side"],
             "management/api": ["core", "cluster", "access", "messaging", "definitions", "topics", "durable", "monitoring"]}
 # No protocol includes another, whatever their order. What they share is in gateway/core.

@@ -16,6 +16,7 @@ LEFT_OUT = {
     "they start their nodes as a page of the manual says": ["manual.", "dev_loop.", "python_package.the_quick_start"],
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
+    "cluster_stored_states.py repeats them on three nodes": ["stored_states."],
     "it reads the problems of one process": ["stack_traces."],
     "they are about the survival of one process": ["user_exceptions."],
     "they move one broker to another": ["migration."],

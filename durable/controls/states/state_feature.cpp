@@ -14,8 +14,8 @@
 #include "durable/controls/states/erasure_job.hpp"
 #include "durable/controls/states/led_changes.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/worker_versions.hpp"
 #include "durable/state/actor_line.hpp"
-#include "durable/workers/dispatcher/worker_hub.hpp"
 
 #include <algorithm>
 #include <mutex>
@@ -348,31 +348,15 @@ control::call_outcome outcome_of_page(const json::array& results, const json::va
   return {json::object{{"done", results.size() - failed.size()}, {"failed", failed}, {"next", next}}};
 }
 
-// Workers of a lower version could not read the migrated states.
-void require_current_workers(const node_context& node, const std::string& kind) {
-  const auto access = node.access->snapshot();
-  const auto* const service = access->service_of_kind(kind);
-  if (service == nullptr) return;
-  const auto& hub = worker_hub_of(node);
-  const auto version = service->release_with(kind)->find_kind(kind)->version;
-  for (const auto& one : service->releases) {
-    const auto* const earlier = one.manifest->find_kind(kind);
-    if (earlier == nullptr || earlier->version >= version) continue;
-    if (!hub->sees_all_workers())
-      throw call_failure{failure_kind::unavailable, "the workers of some nodes are unknown: try again"};
-    if (hub->has_workers(service->name, one.manifest->release))
-      throw_invalid("workers of the release " + in_quotes(one.manifest->release) +
-                    " are connected, and could not read the migrated states: stop them first");
-  }
-}
-
 void change_page(const char* purpose, node_context& node, const control_call& call, const completion& done) {
   const argument_reader given{call.arguments, {"prefix", "after", "count", "key"}};
   require_management(call.by, std::string{"the operation "} + purpose);
   require_change(call.by, given.text("prefix"));
   const auto scan = scan_of_prefix(node, given, call.by, purpose, 256);
   const auto kind = text_at(scan, "kind");
-  if (scan.at("for") == "migrate") require_current_workers(node, kind);
+  if (const auto checked = scan.at("for") == "migrate" ? check_worker_versions(node, kind) : result<void>{};
+      !checked)
+    throw call_failure{checked.error()};
   scan_at_leaders(node, scan, [&node, purpose, kind, by = call.by, done](const result<scanned_page>& page) {
     if (!page) return done({.failure = call_failure{page.error()}});
     const auto changes = std::make_shared<routed_changes>(

@@ -5,6 +5,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/worker_versions.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -117,3 +118,24 @@ void delete_service(node_context& node, std::string service, command_outcome don
 }
 
 }  // namespace posthorn::workers
+
+namespace posthorn {
+
+result<void> check_worker_versions(const node_context& node, const std::string& kind) {
+  const auto access = node.access->snapshot();
+  const auto* const service = access->service_of_kind(kind);
+  if (service == nullptr) return {};
+  const auto& hub = worker_hub_of(node);
+  const auto version = service->release_with(kind)->find_kind(kind)->version;
+  for (const auto& one : service->releases) {
+    const auto* const earlier = one.manifest->find_kind(kind);
+    if (earlier == nullptr || earlier->version >= version) continue;
+    if (!hub->sees_all_workers()) return overloaded("the workers of some nodes are unknown: try again");
+    if (hub->has_workers(service->name, one.manifest->release))
+      return refused("workers of the release '" + one.manifest->release +
+                     "' are connected, and could not read the migrated states: stop them first");
+  }
+  return {};
+}
+
+}  // namespace posthorn

@@ -260,6 +260,21 @@ def test_a_task_group_in_a_step_keeps_its_rejection_or_retry(posthorn_node, erro
     assert (posthorn_node([order]).call(order, "1"), len(seen)) == (outcome, attempts)
 
 
+def test_a_task_group_in_a_turn_keeps_its_rejection(posthorn_node):
+    async def refuse():
+        raise posthorn.Reject("no", code="card")
+
+    @posthorn.actor("till")
+    class Till:
+        async def charge(self) -> None:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(refuse())
+
+    with pytest.raises(posthorn.RejectedError) as raised:
+        posthorn_node([Till]).call(Till.charge, "1")
+    assert raised.value.detail.code == "card"
+
+
 def test_the_hook_of_a_call_sets_its_traceparent_and_sees_its_rejection(posthorn_node):
     errors = []
 

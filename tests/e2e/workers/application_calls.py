@@ -5,6 +5,7 @@ from typing import Any
 
 from applications import GUEST, call, request
 from harness import equal, poll, require
+from management import door
 from worker_calls import count
 from worker_client import actor, body, caller, manifest, worker, workflow
 from worker_connections import ANN, SHOP, node_with_ann, permit
@@ -48,9 +49,9 @@ def test_permissions_on_its_name_allow_describing_and_cancelling_a_run(t: Any) -
     equal(errors(configure="^order/", read="^order/"), [None, "forbidden", "forbidden"])
     equal(errors(configure="^order/2", write="^order/", read="^order/2"), ["forbidden"] * 3)
     equal(errors(configure="^order/", write="^order/"), ["forbidden", "forbidden", None])
-    equal(node.api("GET", "workflows/order/1")["state"], "cancelled")
+    equal(request(node, "GET", "/api/workflows/order/1", user=GUEST).body["state"], "cancelled")
     caller(t, node).request("order/2", "posthorn.start", {"input": {}})
-    node.api("PUT", "users/ann", {"tags": "management"}, 204)
+    door(node).ask("PUT", "users/ann", {"password": ANN["password"], "tags": "management"}, 204)
     equal([request(node, "POST", "/api/workflows/order/2/" + each, {}, "ann:a secret").status for each in ("terminate", "cancel")], [401, 204])
 
 
@@ -75,7 +76,7 @@ def test_a_delayed_start_is_listed_with_its_time(t: Any) -> None:
     node = t.node()
     worker(t, node, ORDERS).close()
     equal([call(node, "order/1/posthorn.start", {"input": {}, "delay": each}, user=GUEST).status for each in (-1, "1h", HOUR)], [400, 400, 200])
-    shown = node.api("GET", "workflows/order/1")
+    shown = request(node, "GET", "/api/workflows/order/1", user=GUEST).body
     equal((shown["state"], shown["begins_at"] - shown["started_at"], shown["step_count"]), ("running", HOUR, 0))
 
 

@@ -208,3 +208,17 @@ def test_a_sweep_passes_a_failing_actor_and_remembers_it(t: Any) -> None:
     put_states(node, {"0000": {"by": "a", "at": 0}})
     poll("the list is complete", lambda: read(node, "count", list="new", value="a") == {"count": 1500, "is_rebuilding": False, "omitted": 0}, WITHIN)
     require("index_incomplete" not in str(request(node, "GET", "/api/problems", user=GUEST).body), "the problem has ended")
+
+
+def test_a_sweep_after_a_rollback_passes_the_newer_states(t: Any) -> None:
+    node = t.node()
+    old = serve(t, node, sales())
+    put_states(node, sample_states(10))
+    old.close()
+    new = serve(t, node, sales(1))
+    put_states(node, {"0000": {"by": "a", "at": 0}})
+    new.close()
+    serve(t, node, {**sales(0, ("%of", "%new")), "release": "reverted"})
+    equal(read(node, "count", list="new", value="a"), {"count": 4, "is_rebuilding": False, "omitted": 1})
+    put_states(node, {"0000": {"by": "a", "at": 0}})
+    equal(read(node, "count")["versions"], {"0": 10})

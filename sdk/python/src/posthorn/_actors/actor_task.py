@@ -14,7 +14,7 @@ from .._reasons import reason_of
 from .._scope import running
 from .._source_lines import describe_error
 from .._wire.items import Bodies, Item, body_at
-from .._worker.failed_attempts import failed_attempt
+from .._worker.failed_attempts import deliberate_error, failed_attempt
 from .._worker.task import Task
 from ..errors import Reject, TooLargeError
 from .answer import handler_of_ask
@@ -196,6 +196,8 @@ class ActorTask:
         return fields
 
     def _failure(self, error: BaseException, method: Method | None = None) -> tuple[Item, bool]:
+        if isinstance(error, Exception):
+            error = deliberate_error(error)
         if isinstance(error, Reject):
             return self._advance({"verdict": "rejected", "reason": reason_of(error)}, False)
         return self._advance(self._report(self._at, error, method), True)

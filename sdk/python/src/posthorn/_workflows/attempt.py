@@ -17,12 +17,11 @@ from .._scope import current_scope, running
 from .._source_lines import line_of_function, with_line
 from .._strict import Strictness, strictness
 from .._wire.items import Bodies, Item, body_at
-from .._worker.failed_attempts import failed_attempt
+from .._worker.failed_attempts import deliberate_error, failed_attempt
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
-from .failures import deliberate_error
 from .heartbeats import Heartbeats
 from .plain_data import Arguments
 

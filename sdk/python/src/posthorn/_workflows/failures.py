@@ -1,7 +1,7 @@
 """Tells the exceptions that fail a run from bugs, which stop it."""
 
 from .._reasons import reason_of
-from ..errors import Reject, Retry, StepError
+from ..errors import Reject, StepError
 
 _FAILURES = (Reject, StepError, TimeoutError)
 
@@ -10,15 +10,6 @@ def decisive_error(error: BaseException) -> BaseException:
     """Returns the first bug in an exception group, or else its first failure."""
     while isinstance(error, BaseExceptionGroup):
         error = (error.split(_FAILURES)[1] or error).exceptions[0]
-    return error
-
-
-def deliberate_error(error: Exception) -> Exception:
-    """Returns the first `Reject`, or else the first `Retry`, of a group that holds only those. Other errors stay."""
-    if isinstance(error, ExceptionGroup) and error.split((Reject, Retry))[1] is None:
-        error = error.subgroup(Reject) or error
-        while isinstance(error, ExceptionGroup):
-            error = error.exceptions[0]
     return error
 
 

@@ -1,4 +1,4 @@
-#include "durable/kinds/kind_hooks.hpp"
+#include "durable/kind_hooks.hpp"
 
 #include "durable/activities/running_call.hpp"
 #include "durable/turns/turn.hpp"
