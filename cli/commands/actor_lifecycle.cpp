@@ -79,8 +79,7 @@ void add_actor_lifecycle(CLI::App& app, command_context& context) {
       add_verb(group, context, "forget", "Erase a durable actor for good", forget_durable);
   forget->add_option("NAME", whom->name, "Actor name, such as order/7")->required()->option_text(" ");
   forget->add_flag("--prefix", whom->is_prefix, "Erase all actors whose names start with NAME");
-  forget->add_flag("--all-traces", whom->has_all_traces,
-                   "Also erase recorded replies, messages, dead letters and the children of runs");
+  forget->add_flag("--all-traces", whom->has_all_traces, "Also erase its replies, messages and child runs");
 }
 
 }  // namespace posthorn

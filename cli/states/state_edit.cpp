@@ -82,8 +82,12 @@ result<std::string> stored_line_of(state_calls& calls, const std::string& name) 
                  (failed.empty() ? "it does not exist" : text_at(failed.front(), "reason")));
 }
 
-// Returns the new tag.
-result<std::string> store_edit(state_calls& calls, const state_edit_options& o, const std::string& line,
+struct stored_edit {
+  std::string tag;
+  bool is_migrated = false;
+};
+
+result<stored_edit> store_edit(state_calls& calls, const state_edit_options& o, const std::string& line,
                                bool is_dry_run) {
   const boost::json::object arguments{{"lines", boost::json::array(1, json_of_text(line))},
                                       {"replace", true},
@@ -96,7 +100,7 @@ result<std::string> store_edit(state_calls& calls, const state_edit_options& o, 
     const auto& results = items_at(*answer, "results");
     const auto how = results.empty() ? boost::json::value{} : results.front();
     const auto outcome = text_at(how, "outcome");
-    if (outcome == "replaced") return text_at(how, "tag");
+    if (outcome == "replaced") return stored_edit{text_at(how, "tag"), part(how, "migrated") == true};
     if (outcome == "conflict")
       return refused(o.name + " has changed since it was read: look at it, and edit it again");
     if (outcome != "unavailable") return refused("nothing was changed: " + text_at(how, "reason"));
@@ -104,12 +108,25 @@ result<std::string> store_edit(state_calls& calls, const state_edit_options& o, 
   }
 }
 
-result<std::string> check_confirm_and_store(state_calls& calls, const state_edit_options& o,
-                                            const std::string& line) {
-  if (!o.is_confirmed) {
-    if (auto checked = store_edit(calls, o, line, /*is_dry_run=*/true); !checked) return checked;
-    if (auto r = confirm_on_terminal("Store this state?"); !r) return r.error();
-  }
+// A migration could drop what was set. Only a state that it cannot take has to be edited in its old version.
+result<void> check_is_migrated(state_calls& calls, state_edit_options o, const std::string& unedited_line) {
+  o.allows_unknown_fields = true;
+  const auto unedited = store_edit(calls, o, unedited_line, /*is_dry_run=*/true);
+  if (!unedited || !unedited->is_migrated) return {};
+  return refused(
+      "nothing was changed: " + o.name +
+      " is stored in an older version, so its migration could drop the edit: run `posthorn actors migrate " +
+      o.name + "` first");
+}
+
+result<stored_edit> check_confirm_and_store(state_calls& calls, const state_edit_options& o,
+                                            const std::string& line, const std::string& former_tag) {
+  const auto checked = store_edit(calls, o, line, /*is_dry_run=*/true);
+  if (!checked) return checked;
+  if (checked->tag == former_tag)
+    return refused("nothing was changed: the kind's code reads the new state as the stored one");
+  if (const auto r = o.is_confirmed ? result<void>{} : confirm_on_terminal("Store this state?"); !r)
+    return r.error();
   return store_edit(calls, o, line, /*is_dry_run=*/false);
 }
 
@@ -138,6 +155,11 @@ exit_code edit_state(const command_context& c, const state_edit_options& o) {
     return c.fail(refused("cannot edit " + o.name + ": JSON would lose a part of its state"));
   if (o.tag && o.tag != tag)
     return c.fail(refused("nothing was changed: " + o.name + " has the tag " + tag + ", not " + *o.tag));
+  auto line = R"({"actor":)" + std::string{stored["actor"]} + R"(,"ifTag":)" + std::string{stored["tag"]};
+  if (stored.contains("version")) line += R"(,"version":)" + std::string{stored["version"]};
+  line += R"(,"state":)";
+  if (const auto checked = check_is_migrated(calls, o, line + std::string{stored["state"]} + '}'); !checked)
+    return c.fail(checked.error());
   const auto state = edited_state(o, stored["state"]);
   if (!state) return c.fail(state.error());
   state_differences found{differences_max};
@@ -145,10 +167,8 @@ exit_code edit_state(const command_context& c, const state_edit_options& o) {
   if (found.empty()) return report_edit(c, o.name, tag, /*is_changed=*/false);
   if (!c.is_quiet || !o.is_confirmed)
     (c.is_json ? c.err : c.out) << printable(o.name) << '\n' << found.text() << std::flush;
-  auto line = R"({"actor":)" + std::string{stored["actor"]} + R"(,"ifTag":)" + std::string{stored["tag"]};
-  if (stored.contains("version")) line += R"(,"version":)" + std::string{stored["version"]};
-  const auto new_tag = check_confirm_and_store(calls, o, line + R"(,"state":)" + *state + '}');
-  return new_tag ? report_edit(c, o.name, *new_tag, /*is_changed=*/true) : c.fail(new_tag.error());
+  const auto done = check_confirm_and_store(calls, o, line + *state + '}', tag);
+  return done ? report_edit(c, o.name, done->tag, /*is_changed=*/true) : c.fail(done.error());
 }
 
 }  // namespace

@@ -68,6 +68,8 @@ function EditState({ first }: { first: Stored }) {
   const end = useRef<HTMLDivElement>(null);
   const changes = checked?.text === text ? checked.changes : null;
 
+  const [isOld, setIsOld] = useState(false);
+
   async function run(fields: FormData): Promise<string | null> {
     try {
       JSON.parse(text);
@@ -96,6 +98,7 @@ function EditState({ first }: { first: Stored }) {
       return `Stored the state of ${shortened(first.actor)}`;
     } else {
       setConflict(null);
+      setIsOld(!!result.migrated);
       setChecked({ text, changes: found });
     }
     setTimeout(() => end.current?.scrollIntoView({ block: 'nearest' }));
@@ -129,6 +132,12 @@ function EditState({ first }: { first: Stored }) {
         </div>
       )}
       {changes && <Comparison title="Your changes" all={changes} />}
+      {changes && isOld && (
+        <p class="why" role="alert">
+          This state has an older version. Its migration runs after your edit, and may drop fields. If you can, migrate
+          the kind first.
+        </p>
+      )}
       <div ref={end} class="hint">
         {changes && !reason && 'Give a reason to store the state. '}No handler runs. Maps and reminders stay.
       </div>

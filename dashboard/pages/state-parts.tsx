@@ -13,6 +13,7 @@ export interface LineResult {
   actor?: string;
   outcome: 'created' | 'replaced' | 'skipped' | 'conflict' | 'invalid' | 'forbidden' | 'unavailable';
   reason?: string;
+  migrated?: boolean;
 }
 
 export const retriesMax = 3;

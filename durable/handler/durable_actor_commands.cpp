@@ -124,7 +124,18 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   if (order.what == verb::forget && state_.life != actor_life::forgotten)
     return forget_by_order(message, sent, when);
   if (!exists()) return is_from_timer ? end_if_unborn(sent, when) : without_effect();
-  if (order.what == verb::refresh) return refresh(sent, when);
+  if (order.what == verb::refresh) {
+    auto out = refresh(sent, when);
+    if (out.what != verdict::failed || out.is_postponed || kind_->is_workflow) return out;
+    // Its entries may be wrong by now, so searches must omit it. The reason still makes the command fail.
+    entries_.discard_turn();
+    for (const char tag : {actor_entry::index_tag, actor_entry::row_tag}) {
+      for (auto& one : entries_.page({tag}, {}, SIZE_MAX)) entries_.set(std::move(one.key), std::nullopt);
+    }
+    entries_.commit_turn(sent.writes);
+    is_indexed_ = false;
+    return {.why = std::move(out.why), .changed = !sent.empty()};
+  }
   if (order.what != verb::expire || forget_after().count() == 0) return without_effect();
   // A later release may keep its actors for longer.
   const auto left = (forget_after() - order.idle_time).count();

@@ -118,6 +118,11 @@ message_handler::answer actor_handler::put_state(const request& asked) {
     change.how = outcome::skipped;
     return without_effect();
   }
+  // The state may be the one that was read, or one in the kind's version.
+  if (line.if_tag && !line.version && kind_->reads_only_json() && !state_.state.empty() &&
+      state_.schema_version != kind_->schema_version)
+    return of(verdict::failed, "its stored state has the version " + std::to_string(state_.schema_version) +
+                                   ", which is not the kind's: say which 'version' the new state has");
   auto next = *change.candidate;
   if (remote_) {
     if (const auto checked = remote_->prepare_check(change.candidate); checked.is != worker_is_ready)

@@ -9,6 +9,7 @@
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/kinds/stored_actors.hpp"
 #include "durable/kinds/sweep_record.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
@@ -25,7 +26,9 @@ namespace {
 
 // This many actors of one journal are woken at a time, and share a commit.
 constexpr std::size_t swept_at_once_max = 128;
-constexpr std::int64_t sweep_retry_delay = 2000, failed_retry_delay_max = 300'000;
+constexpr std::int64_t sweep_retry_delay = 2000, failed_retry_delay_max = 60'000;
+// Each attempt may end a worker. After this many, an actor waits for a new release or a new state.
+constexpr unsigned sweep_attempts_max = 3;
 // A sweep stores its position after this many pages.
 constexpr unsigned pages_per_record = 16;
 constexpr std::size_t sweep_reason_size_max = 1000;
@@ -36,6 +39,17 @@ std::string sweep_key(const actor_kind& kind) { return 'x' + std::to_string(last
 std::string sweep_item(const actor_kind& kind, const std::string& index) {
   if (index == run_index_name) return index;
   return index + '@' + std::to_string(kind.schema_version);
+}
+
+// Another release may migrate a state in another way, and the entries of an old state come from its migration.
+std::string item_of_release(const actor_kind& kind) {
+  return "release " + std::to_string(kind.served ? lasting_hash(kind.served->release) : kind.release);
+}
+
+actor_state swept_state(const node_context& node, const std::string& path) {
+  auto stored = node.store.read_stored_state(path);
+  if (!stored) node.on_store_failure("cannot read the actors from the store: " + stored.error().text);
+  return std::move(*stored).value_or(actor_state{});
 }
 
 constexpr std::string_view loss_item = "loss ", torn_loss_item = "torn loss ";
@@ -54,6 +68,7 @@ std::set<std::string> wanted_items(const node_context& node, const actor_kind& k
     if (losses.last_torn != 0) out.insert(item_of_loss(torn_loss_item, losses.last_torn));
   }
   for (const auto& [name, indexer] : kind.indexes) out.insert(sweep_item(kind, name));
+  if (!kind.indexes.empty() && kind.schema_version != 0) out.insert(item_of_release(kind));
   if (kind.is_workflow && node.members_support_controls()) out.emplace(run_index_name);
   if (kind.forget_after.count() != 0) out.insert("forget_after");
   return out;
@@ -77,7 +92,25 @@ struct kind_sweeps::sweep {
   std::uint64_t unlisted_in_pass = 0, unlisted_in_page = 0;
   std::string failure;  // It makes the page repeat.
   std::int64_t retry_at = 0, failed_retry_delay = sweep_retry_delay, failing_since = 0;
+  struct attempts {
+    std::uint64_t turn = 0;
+    unsigned count = 0;
+  };
+  std::map<std::string, attempts> retries;  // of the failed actors
+  bool skips_current =
+      false;  // The pass is only for a new release, so it visits only states of older versions.
+  bool has_met_old = false;
 
+  // Takes over what is stored, for a kind that may need other items.
+  void adopt(sweep_record former) {
+    const auto is_for_release = [](const std::string& item) { return item.starts_with("release "); };
+    auto needed = wanted, had = former.complete;
+    std::erase_if(needed, is_for_release);
+    std::erase_if(had, is_for_release);
+    skips_current = needed == had && former.unlisted_count == 0 && wanted.contains(item_of_release(*kind));
+    record = std::move(former);
+    record.restrict_to(wanted);
+  }
   [[nodiscard]] bool has_work() const { return !is_done || !record.failed.empty() || !retried_after.empty(); }
   // A sweep that began before all members were upgraded has left out the index of runs.
   [[nodiscard]] bool lacks_run_index() const {
@@ -108,16 +141,33 @@ struct kind_sweeps::sweep {
     record.after.clear();
     open_count = unlisted_in_pass = 0;
     retry_at = 0;
-    is_done = false;
+    is_done = skips_current = false;
   }
-  // Returns the next of the failed actors. A split has moved those that the group does not have.
-  [[nodiscard]] std::vector<std::string> next_failed(const std::function<bool(std::string_view)>& is_own) {
+  // Returns the next failed actor that is worth another attempt. It comes alone, because one that hangs makes others
+  // fail. A split has moved those that the group does not have.
+  [[nodiscard]] std::vector<std::string> next_failed(const node_context& node,
+                                                     const std::function<bool(std::string_view)>& is_own) {
     if (is_own) std::erase_if(record.failed, [&is_own](const auto& one) { return !is_own(one.first); });
-    std::vector<std::string> out;
-    for (auto at = record.failed.upper_bound(retried_after);
-         at != record.failed.end() && out.size() < swept_at_once_max; ++at)
-      out.push_back(at->first);
-    return out;
+    if (retried_after.empty())
+      std::erase_if(retries, [this](const auto& one) { return !record.failed.contains(one.first); });
+    for (auto at = record.failed.upper_bound(retried_after); at != record.failed.end(); ++at) {
+      auto& own = retries[at->first];
+      if (const auto turn = swept_state(node, at->first).turn; turn != own.turn) own = {turn, 0};
+      if (own.count + 1 < sweep_attempts_max) return {at->first};
+    }
+    return {};
+  }
+  // Removes the actors that the pass skips, and those beyond a page. Returns the last one that it has looked at.
+  std::string keep_old_states(const node_context& node, std::vector<std::string>& paths) {
+    std::vector<std::string> old;
+    std::string last;
+    for (auto one = paths.begin(); one != paths.end() && old.size() < swept_at_once_max; ++one) {
+      const auto stored = swept_state(node, last = *one);
+      if (!stored.state.empty() && stored.schema_version < kind->schema_version) old.push_back(*one);
+    }
+    has_met_old = has_met_old || !old.empty();
+    paths = std::move(old);
+    return last;
   }
   // Returns true after the last order of a page.
   bool take_outcome(node_context& node, const std::string& path, order_text::verb what,
@@ -125,6 +175,7 @@ struct kind_sweeps::sweep {
     const bool is_refresh = what == order_text::verb::refresh;
     if (how && is_refresh) record.failed.erase(path);
     if (!how && is_refresh && how.error().code == errc::refused) {
+      if (is_done) ++retries[path].count;
       if (record.failed_count() == 0 || failing_since == 0) failing_since = node.clock.date();
       if (record.failed.size() < sweep_record::failed_max || record.failed.contains(path)) {
         record.failed[path] = cut_between_characters(without_stack(how.error().text), sweep_reason_size_max);
@@ -168,7 +219,8 @@ void kind_sweeps::begin(const std::shared_ptr<const actor_kind>& kind, const std
   auto& record = one->record = sweep_record::read(*stored);
   one->is_done = record.complete == one->wanted && record.after.empty() &&
                  (record.unlisted_count == 0 || record.failed.size() == sweep_record::failed_max);
-  record.restrict_to(one->wanted);
+  one->adopt(record);
+  if (record.complete == one->wanted) one->skips_current = false;
   if (!record.after.empty()) one->unlisted_in_pass = record.unlisted_count;
   if (const auto kept = record.text(); kept != *stored) write(*one, kept, nullptr);
 }
@@ -184,6 +236,7 @@ void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is
     former->is_paused = is_paused;
     // The new code may accept the actors that have failed.
     former->failed_retry_delay = sweep_retry_delay;
+    former->retries.clear();
     if (former->open_count == 0) former->retry_at = 0;
     if (wanted == former->wanted) continue;
     one = std::make_shared<sweep>();
@@ -192,10 +245,9 @@ void kind_sweeps::replace(const std::shared_ptr<const actor_kind>& kind, bool is
     one->group = former->group;
     one->is_paused = is_paused;
     one->wanted = wanted;
-    one->record = former->record;
+    one->adopt(former->record);
     one->failing_since = former->failing_since;
     held.unlock();
-    one->record.restrict_to(wanted);
     write(*one, one->record.text(), nullptr);
   }
 }
@@ -246,18 +298,25 @@ bool kind_sweeps::go_on() {
 void kind_sweeps::step(const std::shared_ptr<sweep>& one) {
   std::unique_lock held{one->mutex};
   const auto is_own = shards_of(node_).is_in({one->group});
-  const auto paths =
-      one->is_done ? one->next_failed(is_own)
+  const bool skips = !one->is_done && one->skips_current;
+  auto paths = one->is_done
+                   ? one->next_failed(node_, is_own)
                    : node_.store.select_actors({.prefix = actor_directory::path_of(one->kind->name) + '/',
                                                 .after = one->record.after,
-                                                .count_max = swept_at_once_max,
+                                                .count_max = swept_at_once_max * (skips ? 8 : 1),
                                                 .accepts = is_own});
   if (!paths) node_.on_store_failure("cannot read the actors from the store: " + paths.error().text);
-  const auto commands = one->commands();
-  one->open_count = std::max<std::size_t>(paths->size() * commands.size(), 1);
   one->retry_at = 0;
   one->unlisted_in_page = 0;
-  if (!paths->empty()) one->next_after = paths->back();
+  const bool is_at_end = paths->empty();
+  if (!is_at_end) one->next_after = skips ? one->keep_old_states(node_, *paths) : paths->back();
+  if (!is_at_end && paths->empty()) {
+    one->record.after = one->next_after;
+    held.unlock();
+    return node_.on_reminders();
+  }
+  const auto commands = one->commands();
+  one->open_count = std::max<std::size_t>(paths->size() * commands.size(), 1);
   const auto position = !one->is_done && ++one->page_count % pages_per_record == 0 ? one->record.text() : "";
   held.unlock();
   if (paths->empty()) return end_pass(one);
@@ -315,7 +374,9 @@ result<kind_sweeps::coverage> kind_sweeps::coverage_of(const actor_kind& kind, g
     const std::lock_guard own{found->second->mutex};
     const auto& record = found->second->record;
     const bool is_complete = record.complete.contains(sweep_item(kind, index));
-    if (is_complete || record.stale.contains(index)) return coverage{!is_complete, record.failed_count()};
+    const bool has_old_entries = !found->second->is_done && found->second->has_met_old;
+    if (is_complete || record.stale.contains(index))
+      return coverage{!is_complete || has_old_entries, record.failed_count()};
     failure = found->second->failure;
   }
   if (failure.empty()) return error{errc::unreachable, which + " is still being built: try again later"};

@@ -26,11 +26,15 @@ std::unique_ptr<mailbox_logic> make_actor_logic(queue_port& port, const recovere
       });
 }
 
-// The mailbox gets the times of its retries later.
-std::shared_ptr<const past_deliveries> counts_in(const sleeper& slept) {
+// The mailbox gets the times of its retries later. Only those that the store has must outlast a restart.
+std::shared_ptr<const past_deliveries> counts_in(const sleeper& slept, const past_deliveries& stored) {
   if (!slept.was_awake) return slept.deliveries;
   auto out = std::make_shared<past_deliveries>(*slept.deliveries);
-  for (auto& one : out->returned) one.change = {};
+  for (auto& one : out->returned) {
+    const auto found =
+        std::ranges::lower_bound(stored.returned, one.at, {}, &past_deliveries::returned_message::at);
+    one.change = found != stored.returned.end() && found->at == one.at ? found->change : modification{};
+  }
   return out;
 }
 
@@ -40,7 +44,12 @@ recovered_mailbox read_mailbox(queue_port& port, sequence used) {
   auto found = read_or_stop(port, port.lead ? port.lead->survey(port.id, {.used = used})
                                             : store.survey(port.id, {.used = used}, used));
   if (const auto* const slept = port.scheduled->slept.get(); slept != nullptr && slept->deliveries) {
-    found.deliveries = counts_in(*slept);
+    const bool may_have_delays =
+        slept->was_awake && slept->delayed_count != 0 && !port.lead && found.count != 0;
+    found.deliveries =
+        counts_in(*slept, may_have_delays
+                              ? read_or_stop(port, store.read_deliveries(port.id, {found.first, found.last}))
+                              : past_deliveries{});
   } else if (!port.lead && found.count != 0) {
     found.deliveries = std::make_shared<const past_deliveries>(
         read_or_stop(port, store.read_deliveries(port.id, {found.first, found.last})));

@@ -365,7 +365,7 @@ std::optional<result<void>> turn_runner::take_order(const actor_command& order, 
   if (has_new_state && std::exchange(unable_, false)) node_.problems.end(problem_kind::unable, port_.path);
   carry_out(std::move(sent), answer, to, fx);
   save(to);
-  return result<void>{};
+  return answer.why.empty() ? result<void>{} : refused(answer.why);
 }
 
 // A message of a timer has its turn behind the messages that are older.

@@ -537,11 +537,8 @@ void mailbox::restore_retry(sequence at, std::int64_t due, const store_reader& r
   claim(nobody, which, read, /*now=*/0);
   const auto found = holders_.find(nobody);
   if (found == holders_.end()) return;
-  take_held(*found->second, which, left::unanswered, [&](entry& e) {
-    // The record of an orderly stop must not lose a time that the store has.
-    if (e.counted) set_modification(at, {modification_of(at).annotations, due});
-    park({.e = std::move(e), .due = due});
-  });
+  take_held(*found->second, which, left::unanswered,
+            [&](entry& e) { park({.e = std::move(e), .due = due}); });
   after_taking(*found->second);
 }
 

@@ -9,6 +9,7 @@
 #include "durable/controls/states/led_states.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/kinds/stored_actors.hpp"
 #include "durable/state/state_change.hpp"
@@ -187,9 +188,13 @@ void start_put(node_context& node, const json::object& request, std::size_t at,
                const std::shared_ptr<open_changes>& all) {
   const auto change = change_of(node, request, request.at("items").at(at).get_string());
   if (!change) return all->end(at, "", failed_item(change.error()));
+  const auto kind = kinds_of(node).find_kind(kind_in_name((*change)->line.actor));
+  const bool is_old = kind && (*change)->candidate->schema_version < kind->schema_version;
   const auto command = std::make_shared<actor_command>(
-      order_text::verb::put, [all, at, own = *change](const result<void>& how) {
-        all->end(at, own->line.actor, result_of_put(*own, how), own.get());
+      order_text::verb::put, [all, at, is_old, own = *change](const result<void>& how) {
+        auto outcome = result_of_put(*own, how);
+        if (is_old && !own->tag.empty()) outcome["migrated"] = true;
+        all->end(at, own->line.actor, std::move(outcome), own.get());
       });
   command->change = *change;
   stored_actors_of(node).give((*change)->line.actor, command);

@@ -5,8 +5,8 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
-#include "durable/kinds/worker_versions.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/kinds/worker_versions.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 

@@ -312,8 +312,9 @@ TEST_CASE("a new index and a new forget_after reach the actors that exist", "[du
   upgrade(accounts());
   deposit(node, "account/7", -87);
   upgrade(indexed_accounts().forget_after(1h));
-  CHECK_THAT(node.find("account").where("rich", true).page(9).error().text,
-             ContainsSubstring("cannot be completed: actor 'account/7'"));
+  CHECK(rich(node) == names{"account/299"});
+  CHECK_THAT(node.broker().problems().at(0).reason,
+             ContainsSubstring("omit actors whose code fails: actor 'account/7'"));
   deposit(node, "account/7", 1);
   node.advance(5s);
   CHECK(rich(node) == names{"account/299"});

@@ -274,8 +274,7 @@ TEST_CASE_METHOD(bank_node, "a list omits an actor whose migration throws, until
   const actor_list_filter filter{.kind = "account", .list = is_new ? "new" : "byBalance", .value = 0};
   deploy(accounts_in_cents().list("new", place));
   node.advance(1s);
-  // In a list that existed, the row of the former version stays.
-  CHECK(ids(filter) == (is_new ? "ac" : "bac"));
+  CHECK(ids(filter) == "ac");
   CHECK(states.page(filter).value().omitted == 1);
   CHECK_THAT(problem_of(problem_kind::index_incomplete), ContainsSubstring("account/b"));
   node.restart();

@@ -35,7 +35,8 @@ TEST_CASE_METHOD(outage, "cancelled calls are not made, also after a restart", "
   node.advance(1h);
   CHECK_THAT(done, !ContainsSubstring("charge"));
   CHECK(problems().empty());
-  CHECK(node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1})->empty());
+  const auto left = node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1}).value();
+  CHECK((left.empty() ? "" : left.front().key) == "");
 }
 
 TEST_CASE_METHOD(outage, "a cancelled call whose dead letter has no queue yet is not made after a crash",

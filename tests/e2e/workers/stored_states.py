@@ -27,8 +27,8 @@ def result_for(state: Any, version: int, lists: list[str]) -> dict[str, Any]:
     return {"verdict": "done", "state": body(state), "version": version, "indexes": dict.fromkeys(lists, entry)}
 
 
-def serve(t: Any, node: Any, served: dict[str, Any], gate: threading.Event | None = None) -> Any:
-    """`set` replaces the state. Tasks of the sort `index` wait for the gate, and are counted."""
+def serve(t: Any, node: Any, served: dict[str, Any], gate: threading.Event | None = None, factor: int = 1) -> Any:
+    """`set` replaces the state. Tasks of the sort `index` wait for the gate, are counted, and multiply the sort key."""
     own, kind = worker(t, node, served), served["kinds"][0]
     own.index_count = 0
 
@@ -37,7 +37,9 @@ def serve(t: Any, node: Any, served: dict[str, Any], gate: threading.Event | Non
             own.index_count += 1
             if gate:
                 gate.wait()
-            own.result(task, **result_for(json.loads(task.get("state", b"{}")), kind["version"], kind["indexes"]), checked=True)
+            state = json.loads(task.get("state", b"{}"))
+            state |= {"at": state["at"] * factor} if "at" in state else {}
+            own.result(task, **result_for(state, kind["version"], kind["indexes"]), checked=True)
             return
         message = task["messages"][0]
         effects = [{"do": "forget"}] if message["type"] == "drop" else []
@@ -222,3 +224,18 @@ def test_a_sweep_after_a_rollback_passes_the_newer_states(t: Any) -> None:
     equal(read(node, "count", list="new", value="a"), {"count": 4, "is_rebuilding": False, "omitted": 1})
     put_states(node, {"0000": {"by": "a", "at": 0}})
     equal(read(node, "count")["versions"], {"0": 10})
+
+
+def test_a_corrected_migration_reaches_the_lists_of_old_states(t: Any) -> None:
+    node = t.node()
+    served = serve(t, node, sales())
+    put_states(node, sample_states(10))
+    for release, factor in (("wrong", 10), ("right", 100)):
+        served.close()
+        served = serve(t, node, {**sales(1), "release": release}, factor=factor)
+        sorts = sorted(state["at"] * factor for state in sample_states(10).values() if state["by"] == "a")
+        poll(release, lambda sorts=sorts: [row["sort"] for row in all_rows(node, list="of", value="a")] == sorts, WITHIN)
+    equal(read(node, "count")["versions"], {"0": 10})
+    edit = {"actor": "sale/0000", "state": {}, "ifTag": json.loads(exported(node, names=["sale/0000"])[0])["tag"]}
+    require("which 'version'" in put_lines(node, [edit])[0]["reason"], "an edit of an old state must name its version")
+    equal(put_lines(node, [{**edit, "version": 0}])[0]["migrated"], True)
