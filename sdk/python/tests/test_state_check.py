@@ -4,7 +4,9 @@ import asyncio
 import os
 import subprocess
 import sys
-from dataclasses import astuple, dataclass, make_dataclass
+import uuid
+from dataclasses import astuple, dataclass, field, make_dataclass
+from decimal import Decimal
 from typing import Annotated, Any, Literal, NamedTuple, TypedDict
 
 import pytest
@@ -51,10 +53,45 @@ def test_a_renamed_field_is_reported_until_a_migration_moves_it(node):
         "unknown: 0 states checked, 0 would fail",
     ]
     report = posthorn.check_actors([renamed()], node)
-    assert (report.passed, astuple(report.kinds["account"])) == (False, (2, {}, {"balance": (2, "account/anna")}))
+    assert (report.passed, astuple(report.kinds["account"])[:3]) == (False, (2, {}, {"balance": (2, "account/anna")}))
     assert "would ignore the field 'balance' in 2 states, such as account/anna" in str(report)
     assert posthorn.check_actors([renamed(version=1, migrations={1: lambda old: {"cents": old["balance"]}})], node)
     assert node.actors.versions(Account) == {0: 2}
+
+
+def test_a_field_that_a_migration_drops_is_reported(posthorn_node):
+    @posthorn.actor("account", version=1, migrations={1: lambda old: {"cents": 0}})
+    class Dropping:
+        cents: int = 0
+        owner: str = ""
+        fee: Decimal = Decimal(0)
+
+        def touch(self) -> None: ...
+
+    states = [{"cents": 5, "owner": "", "fee": "0.00"}, {"owner": "ann"}, {"owner": 7}]
+    lines = [{"actor": f"account/{at}", "state": state, "version": 0} for at, state in enumerate(states)]
+    assert posthorn.check_actors([Dropping], lines[:1])
+    report = posthorn.check_actors([Dropping], lines)
+    assert not report
+    assert "a migration drops the field 'owner' in 2 states, such as account/1" in str(report)
+    with pytest.raises(posthorn.PosthornError, match=r"owner \(a migration drops it\)"):
+        posthorn_node([Dropping]).actors.put(Dropping, "1", states[1], version=0)
+
+
+def test_a_random_default_is_reported_but_can_be_imported(posthorn_node):
+    @posthorn.actor("account", version=1, migrations={1: lambda old: {"token": uuid.uuid4().hex}})
+    class Random:
+        token: str = field(default_factory=lambda: uuid.uuid4().hex)
+
+        def touch(self) -> None: ...
+
+    report = posthorn.check_actors([Random], [{"actor": "account/1", "state": {}}])
+    assert not report
+    assert "the field 'token' gets another default at each read in 1 state" in str(report)
+    assert posthorn.check_actors([Random], [{"actor": "account/1", "state": {}, "version": 0}])
+    node = posthorn_node([Random])
+    node.actors.put(Random, "1", {}, version=1)
+    assert posthorn.check_actors([Random], node)
 
 
 def test_a_migration_that_raises_or_is_missing_is_reported(node):

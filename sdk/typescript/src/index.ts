@@ -6,7 +6,7 @@ export type { Answer, Deferred, Envelope, ReminderTime, TimerTime, Turn, View } 
 export { checkActors, type StateCheckOptions, type StateSource } from './check/check-actors.js';
 export { type CheckOptions, checkRuns, type RunSource } from './check/check-runs.js';
 export type { DeployReport, Finding, VersionUse } from './check/report.js';
-export type { IgnoredField, KindReport, StateReport } from './check/state-report.js';
+export type { IgnoredField, KindReport, LostField, StateReport } from './check/state-report.js';
 export type { ActorLine, ImportFailure, ImportOptions, ImportReport } from './client/actor-import.js';
 export type {
   ActorFailure,

@@ -11,6 +11,8 @@ import { ScriptedWorker } from './scripted-node.js';
 import { listen, push } from './scripted-server.js';
 import { virtualNode } from './virtual-node.js';
 
+type Migration = (old: Record<string, unknown>) => object;
+
 const on = { touch() {} };
 const account = actor('account', {
   state: { balance: 0 },
@@ -37,6 +39,34 @@ test('a check reports a renamed field, a migration that throws and a list that t
   const failing = await checkActors([migrated], node);
   assert.match(failing.text, /^account\/ben would fail: .*in debt \| at .*\naccount\/cleo would fail: .*no row/);
   assert.deepEqual([silent.passed, failing.passed, failing.kinds[0]?.ignored], [false, false, []]);
+});
+
+test('a check reports the fields that migrations lose', async () => {
+  const kindOf = (migrate: Migration) =>
+    actor('account', {
+      state: { cents: 0, tags: ['new'], note: undefined },
+      version: 2,
+      migrations: { 1: migrate as never, 2: old => old },
+      on,
+    });
+  const check = (state: object, migrate: Migration) =>
+    checkActors([kindOf(migrate)], [{ actor: 'account/1', state, version: 0 }]);
+  const typo = await check({ amount: 5, tags: [] }, old => ({ cents: old.amout }));
+  assert.equal(typo.passed, false);
+  assert.match(typo.text, /gives undefined to the field 'cents' of 1 state.*\n.*drops the field 'tags' of 1 state/);
+  const lostOf = async (state: object, migrate: Migration) =>
+    (await check(state, migrate)).kinds[0]!.lost.map(({ field }) => field).join();
+  assert.equal(
+    await lostOf({ cents: 1, note: 'a' }, old => (delete old.cents && delete old.note ? old : {})),
+    'cents,note',
+  );
+  assert.equal(await lostOf({ cents: 1 }, () => ({ cents: undefined })), 'cents');
+  assert.equal(await lostOf({ cents: 1, tags: ['new'], note: 'a' }, () => ({ cents: 0, note: undefined })), '');
+  assert.equal(await lostOf({}, old => ({ note: old.note })), '');
+  assert.equal(await lostOf({ 'posthorn.cleared': ['labels'] }, old => ({ tags: old.labels })), '');
+  const worker = new ScriptedWorker(kindOf(old => ({ cents: old.amout })));
+  const [result] = await worker.task({ do: 'index', check: true, state: { tags: [] }, version: 0 });
+  assert.deepEqual(result!.ignored, ['cents (a migration makes it undefined)', 'tags (a migration drops it)']);
 });
 
 test('optional fields, dictionaries and unions are not ignored fields', async () => {

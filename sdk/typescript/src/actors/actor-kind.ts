@@ -10,7 +10,7 @@ import type { Site } from '../strict.js';
 import type { ActorDefinition, ActorOptions } from './actor-types.js';
 import { DeclaredFields } from './declared-fields.js';
 import { indexOfList } from './lists.js';
-import { StateFormat } from './state-format.js';
+import { type Loss, StateFormat } from './state-format.js';
 
 type Code = (...args: unknown[]) => unknown;
 type Definition = ActorDefinition<
@@ -41,6 +41,7 @@ export interface CheckedState {
   readonly indexes: Record<string, string | null> | undefined;
   /** The paths of the fields that the code would never read. */
   readonly ignored: string[];
+  readonly lost: Loss[];
 }
 
 const indexValueSizeMax = 200;
@@ -113,7 +114,7 @@ export class ActorKind {
   /** Runs the migrations, indexes and lists on a state that this code may not have written. Throws if it is unusable. */
   check(given: string, version: number, site: Site): CheckedState {
     if (!/^\s*\{/.test(given)) throw new TypeError('the state must be an object');
-    const { state, cleared } = this.state.parse(given, version, site);
+    const { state, cleared, lost } = this.state.examine(given, version, site);
     const { indexes: ofIndexes = {}, lists = {} } = this[definedBy][1] as Definition;
     this.#declared ??= new DeclaredFields(this.state.given, [
       ...[...this.messages.values(), ...this.queries.values(), ...this.replies.values()].map(({ code }) => code),
@@ -124,7 +125,7 @@ export class ActorKind {
     const indexes = this.indexValues(json);
     for (const name in ofIndexes)
       checkText(indexes![name] ?? '', `the value of the index '${name}'`, indexValueSizeMax);
-    return { json, indexes, ignored };
+    return { json, indexes, ignored, lost };
   }
 
   manifest(): object {

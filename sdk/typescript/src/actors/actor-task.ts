@@ -7,9 +7,12 @@ import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/item
 import { resultOfError } from '../worker/failures.js';
 import type { Task } from '../worker/task.js';
 import type { ActorKind, Handler } from './actor-kind.js';
+import { ignoredMax } from './declared-fields.js';
 import { LateChanges } from './late-changes.js';
 import { handlerOfAsk, inputOf } from './messages.js';
 import { TurnRecorder } from './turn-recorder.js';
+
+const lossTexts = { dropped: 'a migration drops it', undefined: 'a migration makes it undefined' };
 
 const emptyState =
   '`turn.state = {}` brings the defaults back, and a strict service keeps them cleared: assign the fields';
@@ -132,7 +135,12 @@ export class ActorTask {
     const { kind, task } = this;
     try {
       const given = this.#state ?? '';
-      const { json, indexes, ignored } = kind.check(given, this.#version, task.siteOf(kind.definedAt));
+      const { json, indexes, lost, ignored: unread } = kind.check(given, this.#version, task.siteOf(kind.definedAt));
+      // The node prints these texts, and lets the importer allow them.
+      const ignored = [...lost.map(({ field, cause }) => `${field} (${lossTexts[cause]})`), ...unread].slice(
+        0,
+        ignoredMax,
+      );
       if (losesDigits(given)) throw new RangeError(roundedNumber);
       const bodies = new Bodies(task.bodyMax);
       const state = bodies.add(json, 'the state');

@@ -4,7 +4,7 @@ import { isPlain } from '../plain-data.js';
 
 type Fields = Record<string, unknown>;
 
-const ignoredMax = 20;
+export const ignoredMax = 20;
 const fieldOfState = /\bstate((?:\??\.[\w$]+)+)/g;
 
 /** Compares stored states with the fields that a kind declares. */

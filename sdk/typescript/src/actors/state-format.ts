@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { checkInteger } from '../arguments.js';
 import { describeChange, toJson } from '../json.js';
 import { hasGetter } from '../plain-data.js';
@@ -10,6 +11,12 @@ export const clearedField = 'posthorn.cleared';
 export interface ParsedState {
   readonly state: object;
   readonly cleared: readonly string[];
+}
+
+/** A declared field that the migrations drop, or to which they give `undefined` in place of a value. */
+export interface Loss {
+  readonly field: string;
+  readonly cause: 'dropped' | 'undefined';
 }
 
 const none: readonly string[] = [];
@@ -47,7 +54,7 @@ export class StateFormat {
   }
 
   /** Returns a new object in the current version. It keeps the fields that this program does not know. */
-  parse(json: string | undefined, version: number, site?: Site): ParsedState {
+  parse(json: string | undefined, version: number, site?: Site, onMigrated?: (made: object) => void): ParsedState {
     if (json === undefined) return { state: JSON.parse(this.#initial), cleared: none };
     if (version > this.version)
       throw new Error(`the state has version ${version}, but the code has only ${this.version}`);
@@ -60,6 +67,7 @@ export class StateFormat {
       const made = migrate(state) as Record<string, unknown>;
       const place = site && { host: site.host, name: site.name, origin: migrate };
       state = JSON.parse(this.#encode(made, `the result of the migration to version ${next}`, place));
+      onMigrated?.(made);
       // The migration may have renamed a cleared field.
       if (cleared.length > 0) cleared = [...cleared, ...Object.keys(made).filter(field => made[field] === undefined)];
     }
@@ -67,6 +75,29 @@ export class StateFormat {
       if (!Object.hasOwn(state, field) && !cleared.includes(field)) state = { ...state, [field]: JSON.parse(value) };
     }
     return { state, cleared };
+  }
+
+  /** Is like `parse`, but also finds the fields that get their defaults only because the migrations lose them. */
+  examine(json: string, version: number, site: Site): ParsedState & { lost: Loss[] } {
+    const unset = new Set<string>();
+    let result: object | undefined;
+    const parsed = this.parse(json, version, site, made => {
+      result = JSON.parse(JSON.stringify(made));
+      for (const [field, value] of Object.entries(made)) {
+        if (value === undefined) unset.add(field);
+        else unset.delete(field);
+      }
+    });
+    if (!result) return { ...parsed, lost: [] };
+    const [stored, initial] = [JSON.parse(json), JSON.parse(this.#initial)];
+    const lost = Object.keys(this.given).flatMap((field): Loss[] => {
+      if (hasValue(result!, field) || parsed.cleared.includes(field)) return [];
+      if (!hasValue(stored, field))
+        return unset.has(field) && hasValue(initial, field) ? [{ field, cause: 'undefined' }] : [];
+      const isOnPurpose = unset.has(field) && !hasValue(initial, field);
+      return isOnPurpose || isDeepStrictEqual(stored[field], initial[field]) ? [] : [{ field, cause: 'dropped' }];
+    });
+    return { ...parsed, lost };
   }
 
   /** `cleared` is what `parse` has returned. It may name fields that only another release has. Without it, no field is cleared. */

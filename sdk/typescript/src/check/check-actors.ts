@@ -28,7 +28,7 @@ const duringUpgrade = 'until all members of the cluster are upgraded';
 
 /**
  * Runs the migrations, indexes and lists of the actors among `kinds` on stored states, in this process.
- * It reports failures, and fields that the code would ignore. It changes no actor, and registers no release.
+ * It reports failures, and fields that the code would ignore or lose. It changes no actor, and registers no release.
  *
  * @example
  * const report = await checkActors([account], client);
@@ -110,7 +110,13 @@ class Checker {
     const report = this.#reportOf(kind.name);
     report.count++;
     try {
-      for (const field of kind.check(json, version, { host: this.host, name: actor, origin: kind.definedAt }).ignored) {
+      const { ignored, lost } = kind.check(json, version, { host: this.host, name: actor, origin: kind.definedAt });
+      for (const { field, cause } of lost) {
+        const known = report.lost.find(one => one.field === field && one.cause === cause);
+        if (known) known.count++;
+        else report.lost.push({ field, cause, count: 1, example: actor });
+      }
+      for (const field of ignored) {
         const known = report.ignored.find(one => one.field === field);
         if (known) known.count++;
         else if (report.ignored.length < ignoredMax) report.ignored.push({ field, count: 1, example: actor });
@@ -127,7 +133,7 @@ class Checker {
   #reportOf(kind: string): KindReport {
     const { kinds } = this.report;
     if (!kinds.some(one => one.kind === kind))
-      kinds.push({ kind, count: 0, failedCount: 0, failures: [], ignored: [] });
+      kinds.push({ kind, count: 0, failedCount: 0, failures: [], ignored: [], lost: [] });
     return kinds.find(one => one.kind === kind)!;
   }
 }

@@ -10,6 +10,11 @@ export interface IgnoredField {
   example: string;
 }
 
+export interface LostField extends IgnoredField {
+  /** The migrations' result lacks a stored value, or has `undefined` for a field that is not stored. */
+  cause: 'dropped' | 'undefined';
+}
+
 export interface KindReport {
   kind: string;
   /** The number of states that were checked. */
@@ -20,6 +25,8 @@ export interface KindReport {
   failures: ActorFailure[];
   /** Up to 100 stored fields that the code would never read. */
   ignored: IgnoredField[];
+  /** The declared fields that would get their defaults, because the migrations lose them. */
+  lost: LostField[];
 }
 
 const printedMax = 20;
@@ -37,9 +44,9 @@ export class StateReport {
   /** The reason if the check could not be completed for another cause. */
   failure: string | undefined;
 
-  /** True if a state has failed, has an ignored field or could not be read, or if the check has failed. */
+  /** True if a state has failed, has an ignored or lost field or could not be read, or if the check has failed. */
   get hasFindings(): boolean {
-    const inKind = this.kinds.some(({ failedCount, ignored }) => failedCount > 0 || ignored.length > 0);
+    const inKind = this.kinds.some(({ failedCount, ignored, lost }) => failedCount + ignored.length + lost.length > 0);
     return inKind || this.uncheckedCount > 0 || this.failure !== undefined;
   }
 
@@ -60,13 +67,19 @@ export class StateReport {
   }
 }
 
-function linesOf({ kind, count, failedCount, failures, ignored }: KindReport): string[] {
+function linesOf({ kind, count, failedCount, failures, ignored, lost }: KindReport): string[] {
   return [
     ...firstLines(failures, failedCount, 'would fail'),
     ...ignored.map(
       ({ field, count, example }) =>
         `${kind}: the code ignores the field '${field}' of ${states(count)}, such as ${example}: migrate or declare it`,
     ),
+    ...lost.map(({ field, cause, count, example }) => {
+      const which = `the field '${field}' of ${states(count)}, such as ${example}`;
+      return cause === 'dropped'
+        ? `${kind}: a migration drops ${which}, so it returns to its default: copy it, or assign the default`
+        : `${kind}: a migration gives undefined to ${which}: correct the name that it reads, or assign the default`;
+    }),
     `${kind}: ${states(count)} checked, ${failedCount} would fail`,
   ];
 }

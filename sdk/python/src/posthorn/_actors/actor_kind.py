@@ -26,11 +26,17 @@ _INDEX_VALUE_SIZE_MAX = 200
 
 
 class CheckedState(NamedTuple):
-    """A state as a turn would store it, with the paths of the fields that the code would never read."""
+    """A state as a turn would store it, with the fields that `StateFormat.examine` has found."""
 
     body: bytes
     indexes: dict[str, str | None]
     ignored: list[str]
+    lost: list[str]
+    unstable: list[str]
+
+    def refused_fields(self) -> list[str]:
+        """The node prints these texts, and lets the importer allow them. An import stores an unstable default."""
+        return [*(f"{key} (a migration drops it)" for key in self.lost), *self.ignored][:_IGNORED_FIELDS_MAX]
 
 
 class ActorKind(Kind):
@@ -106,13 +112,13 @@ class ActorKind(Kind):
 
     def check(self, body: bytes, version: int) -> CheckedState:
         """Runs all code of the kind on a state, except for its handlers."""
-        state, ignored = self.state.examine(body, version)
+        state, ignored, lost, unstable = self.state.examine(body, version)
         body = self.state.dump(state)
         indexes = self.index_values(body)
         for name, value in indexes.items():
             if value is not None and not name.startswith(LIST_MARK):
                 check_string(value, f"the value of the index '{name}'", _INDEX_VALUE_SIZE_MAX)
-        return CheckedState(body, indexes, ignored[:_IGNORED_FIELDS_MAX])
+        return CheckedState(body, indexes, ignored[:_IGNORED_FIELDS_MAX], lost, unstable)
 
     def _add(self, cls: type, name: str, function: Any) -> None:
         method = Method(function, cls, getattr(function, ROLE, "message"))

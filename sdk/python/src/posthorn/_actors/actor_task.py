@@ -136,7 +136,7 @@ class ActorTask:
                 "state": bodies.add(checked.body, "the state"),
                 "version": self._kind.state.version,
                 "indexes": checked.indexes,
-                "ignored": checked.ignored or None,
+                "ignored": checked.refused_fields() or None,
                 "b": bodies.all,
             }
         except Reject as error:

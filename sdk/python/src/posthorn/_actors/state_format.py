@@ -5,17 +5,27 @@ import dataclasses
 import inspect
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, partial
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from .._arguments import check_integer
 from .._codec import ANY, Codec, codec_of
 from .._codec.instances import attributes_of
 from .._codec.parts import is_mutable
+from .._codec.records import Field, Record
 from .._source_lines import line_of_function, with_line
 from .._strict import current_strictness
 from .maps import Map
 
 Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
+
+
+class Examined(NamedTuple):
+    """A parsed state, with the fields that are not declared, that migrations drop, and whose defaults vary."""
+
+    state: Any
+    ignored: list[str]
+    lost: list[str]
+    unstable: list[str]
 
 
 class StateFormat:
@@ -43,11 +53,23 @@ class StateFormat:
             return self._codec.decode(body, "state")
         return self._codec.from_json(self._migrated(body, version), "state")
 
-    def examine(self, body: bytes, version: int) -> tuple[Any, list[str]]:
-        """Is like `parse`, but also returns the paths of the fields that the class does not declare."""
+    def examine(self, body: bytes, version: int) -> Examined:
+        """Is like `parse`, but also finds the fields that would not keep their values."""
         data = self._migrated(body, version)
-        state = self.parse(body) if version == self.version else self._codec.from_json(data, "state")
-        return state, [path.removeprefix(".") for path in dict.fromkeys(self._codec.converter.ignored(data))]
+        state, again = (
+            self.parse(body) if version == self.version else self._codec.from_json(copy.deepcopy(data), "state")
+            for _ in range(2)
+        )
+        record, stored = self._codec.converter, ANY.decode(body, "state")
+        fields = record.fields if isinstance(record, Record) else []
+        dropped = [field for field in fields if field.key in stored and field.key not in data]
+        first, second = (self._codec.with_defaults(one, "state") for one in (state, again))
+        return Examined(
+            state,
+            ignored=[path.removeprefix(".") for path in dict.fromkeys(record.ignored(data))],
+            lost=[one.key for one in dropped if stored[one.key] != first.get(one.key) and _differs(one, stored, state)],
+            unstable=[key for key, value in first.items() if value != second.get(key)],
+        )
 
     def dump(self, state: object, handler: object = None) -> bytes:
         """A warning about the state names the line of the handler."""
@@ -77,6 +99,14 @@ class StateFormat:
 def members_of(cls: type) -> dict[str, Any]:
     """Returns the attributes of a class and its bases, in the order of their definitions."""
     return {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
+
+
+def _differs(field: Field, stored: dict[str, Any], state: object) -> bool:
+    """One value may have several forms in JSON. The stored one may be of an earlier type."""
+    try:
+        return bool(field.converter.decode(stored[field.key]) != getattr(state, field.name))
+    except Exception:
+        return True
 
 
 def _make_dataclass(cls: type) -> None:

@@ -9,7 +9,7 @@ _SHOWN_MAX = 20
 
 @dataclass
 class IgnoredField:
-    """A field that `count` states have, but that the code would never read. `example` is an actor's name."""
+    """A field that is reported for `count` states. `example` is an actor's name."""
 
     count: int
     example: str
@@ -23,11 +23,15 @@ class KindReport:
         count: The number of its actors, with those that fail.
         failures: The reason for each actor that the code cannot read, by its name `KIND/ID`.
         ignored: The fields by their paths, in which `[]` stands for any index or key: `lines[].note`.
+        lost: The fields that would return to their defaults, because the migrations drop them.
+        unstable: The fields that get another default each time that a state is read.
     """
 
     count: int = 0
     failures: dict[str, str] = field(default_factory=dict)
     ignored: dict[str, IgnoredField] = field(default_factory=dict)
+    lost: dict[str, IgnoredField] = field(default_factory=dict)
+    unstable: dict[str, IgnoredField] = field(default_factory=dict)
 
 
 @dataclass
@@ -47,8 +51,8 @@ class ActorsReport:
 
     @property
     def has_findings(self) -> bool:
-        """Is true if a state has failed, or has an ignored field."""
-        return any(kind.failures or kind.ignored for kind in self.kinds.values())
+        """Is true if a state has failed, or has an ignored, lost or unstable field."""
+        return any(kind.failures or kind.ignored or kind.lost or kind.unstable for kind in self.kinds.values())
 
     @property
     def passed(self) -> bool:
@@ -74,6 +78,16 @@ def _lines_of(name: str, kind: KindReport) -> list[str]:
             f"{name}: the code would ignore the field '{path}' in {_states(one.count)}, such as {one.example}: "
             "declare it, or add a migration that renames or removes it"
             for path, one in kind.ignored.items()
+        ),
+        *(
+            f"{name}: a migration drops the field '{key}' in {_states(one.count)}, such as {one.example}, "
+            "so it returns to its default: copy it, or assign the default"
+            for key, one in kind.lost.items()
+        ),
+        *(
+            f"{name}: the field '{key}' gets another default at each read in {_states(one.count)}, "
+            f"such as {one.example}: set it in a migration, and migrate the stored states"
+            for key, one in kind.unstable.items()
         ),
         f"{name}: {_states(kind.count)} checked, {len(kind.failures)} would fail",
     ]

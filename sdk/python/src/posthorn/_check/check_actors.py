@@ -94,11 +94,14 @@ class _Checker:
             report.failures[actor] = "its state is not JSON"
             return
         try:
-            ignored = kind.check(state, version).ignored
+            checked = kind.check(state, version)
         except Exception as error:
             report.failures[actor] = describe_error(error)
             return
-        for path in ignored:
+        for counts, keys in (report.lost, checked.lost), (report.unstable, checked.unstable):
+            for key in keys:
+                counts.setdefault(key, IgnoredField(0, actor)).count += 1
+        for path in checked.ignored:
             if path in report.ignored or len(report.ignored) < _IGNORED_FIELDS_MAX:
                 report.ignored.setdefault(path, IgnoredField(0, actor)).count += 1
 
