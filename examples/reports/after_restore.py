@@ -3,6 +3,10 @@
 import sys
 import time
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
+
 from follow import QUEUE, connect_to_database, connect_to_posthorn
 
 import posthorn

@@ -5,6 +5,10 @@ import os
 import sys
 import time
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
+
 import pika
 import psycopg
 

@@ -1,5 +1,6 @@
 """Orders with a list for each customer, and a change feed for reports."""
 
+import argparse
 from datetime import UTC, datetime
 
 import posthorn
@@ -27,4 +28,5 @@ class Order:
 
 
 if __name__ == "__main__":
+    argparse.ArgumentParser(description=__doc__).parse_args()
     posthorn.serve("orders", [Order], strict=True)
