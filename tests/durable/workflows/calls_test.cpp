@@ -35,8 +35,10 @@ TEST_CASE_METHOD(outage, "cancelled calls are not made, also after a restart", "
   node.advance(1h);
   CHECK_THAT(done, !ContainsSubstring("charge"));
   CHECK(problems().empty());
-  const auto left = node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1}).value();
-  CHECK((left.empty() ? "" : left.front().key) == "");
+  // The records of the cancellations leave with a call that is alone in its queue.
+  node.send<Deposit>("run/last");
+  node.advance(1s);
+  CHECK(node.broker().context().store.read_entries({"/actors/act/1", "m", "m", 1})->empty());
 }
 
 TEST_CASE_METHOD(outage, "a cancelled call whose dead letter has no queue yet is not made after a crash",
