@@ -2,6 +2,7 @@
 
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
+#include "base/quantity.hpp"
 #include "cli/api_request.hpp"
 #include "cli/message_fields.hpp"
 #include "cli/terminal/password_prompt.hpp"

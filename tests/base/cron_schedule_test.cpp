@@ -49,15 +49,15 @@ TEST_CASE("a range of weekdays may end with Sunday", "[cron]") {
   CHECK(first_behind("0 0 * * sat-sun", new_year + 2 * day) == 3 * day);
   CHECK(first_behind("0 0 * * 6-0", new_year + 3 * day) == 9 * day);
   CHECK(first_behind("0 0 * * sun-sun", new_year) == 3 * day);
-  CHECK_FALSE(cron_schedule::parse("0 0 * * sat-mon"));
-  CHECK_FALSE(cron_schedule::parse("0 5-0 * * *"));
+  CHECK_FALSE(cron_schedule::parse("0 0 * * sat-mon").has_value());
+  CHECK_FALSE(cron_schedule::parse("0 5-0 * * *").has_value());
 }
 
 TEST_CASE("a question mark leaves a day field open, and a step needs both days", "[cron]") {
   CHECK(first_behind("0 0 ? * mon", new_year) == 4 * day);
   CHECK(first_behind("0 0 10 * ?", new_year) == 9 * day);
   CHECK(first_behind("0 0 */2 * fri", new_year) == 8 * day);
-  CHECK_FALSE(cron_schedule::parse("? * * * *"));
+  CHECK_FALSE(cron_schedule::parse("? * * * *").has_value());
 }
 
 TEST_CASE("a day that is in no calendar never comes", "[cron]") {
