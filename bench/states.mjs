@@ -48,8 +48,8 @@ async function callEach(first, count) {
   await Promise.all(Array.from({ length: callers }, caller));
 }
 
-async function readPage(kind, count) {
-  const value = `c${Math.floor((Math.random() * count) / ordersEach)}`;
+async function readPage(kind, customers) {
+  const value = `c${Math.floor(Math.random() * customers)}`;
   assert.equal((await app.list(kind, { list: 'ofCustomer', value, descending: true, count: 20 })).rows.length, 20);
 }
 
@@ -58,7 +58,8 @@ for (let first = 0; first < rounds * roundSize; first += roundSize) {
   rates.calls.push(roundSize / (await seconds(() => callEach(first, roundSize))));
   rates.import.push(roundSize / (await seconds(() => load(imported, first, roundSize))));
 }
-console.log(`actors/s: ${median(rates.calls).toFixed()} by calls, ${median(rates.import).toFixed()} by import`);
+for (const [way, all] of Object.entries(rates))
+  console.log(`actors/s by ${way}: ${median(all).toFixed()} (${all.map(one => one.toFixed()).join(', ')})`);
 
 await load(small, 0, roundSize);
 const before = anonymousMegabytes();
@@ -68,14 +69,16 @@ const took = await seconds(() => load(large, 0, largest));
 clearInterval(sampler);
 console.log(`import of ${largest}: ${took.toFixed()} s, node ${before.toFixed()} MB before, peak ${peak.toFixed()} MB`);
 
-const times = { small: [], large: [] };
-for (let round = 0; round < 1001; round++) {
-  times.small.push(1000 * (await seconds(() => readPage(small, roundSize))));
-  times.large.push(1000 * (await seconds(() => readPage(large, largest))));
+// The first two cases read equally many rows again and again. The third mostly reads rows for the first time.
+const cases = [
+  [`among ${roundSize}`, small, roundSize / ordersEach, []],
+  [`among ${largest}, as many customers`, large, roundSize / ordersEach, []],
+  [`among ${largest}, any customer`, large, largest / ordersEach, []],
+];
+for (let round = 0; round < 2001; round++) {
+  for (const [, kind, customers, times] of cases) times.push(1000 * (await seconds(() => readPage(kind, customers))));
 }
-console.log(
-  `page of 20: ${median(times.small).toFixed(2)} ms among ${roundSize}, ${median(times.large).toFixed(2)} ms among ${largest}`,
-);
+for (const [name, , , times] of cases) console.log(`page of 20 ${name}: ${median(times).toFixed(2)} ms`);
 const counting = await seconds(async () => assert.equal(await app.count(large), largest));
 console.log(`count of ${largest}: ${counting.toFixed(1)} s`);
 await app.close();
