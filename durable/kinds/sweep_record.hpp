@@ -1,4 +1,4 @@
-// What a journal stores about the sweeps of one kind. It is a text with one fact on each line.
+// A journal stores this record for the sweeps of each kind. It is a text with one fact on each line.
 //
 // Threads   a plain value.
 #pragma once

@@ -34,7 +34,7 @@ private:
   std::string json_;
 };
 
-// What the actors of one part of a list have in common, such as their customer.
+// The actors of one part of a list have this value in common, such as their customer.
 class list_value {
 public:
   // The empty text.

@@ -69,7 +69,7 @@ struct state_put_options {
   std::string reason{};                    // The audit log has it.
 };
 
-// What an import does with a reminder whose time has passed.
+// This says what an import does with a reminder whose time has passed.
 enum class overdue_reminders : std::uint8_t {
   refuse,  // Its line fails.
   fire,    // It fires at once.
