@@ -17,6 +17,7 @@ import { lineOf, maySend } from './actor-panel';
 import { useKinds } from './message-form';
 import { saveHistories } from './workflow-export';
 import { LinkOfRun, type RunLink, RunLinks } from './workflow-links';
+import { Outputs } from './workflow-outputs';
 import { elapsed, RunState, shapes } from './workflow-parts';
 import { ResetRun, RunMessage } from './workflow-sheets';
 
@@ -63,6 +64,7 @@ interface Run extends Part {
   resets?: number;
   cleaning_up?: boolean;
   attributes?: Record<string, string>;
+  outputs?: string[];
 }
 
 interface Attempts {
@@ -83,6 +85,7 @@ const lateOutcomes: Record<string, string> = {
 
 function titleOf({ kind, name, until, answers }: Step): string {
   if (kind === 'on_cancel') return 'clean-up';
+  if (kind === 'write') return `write to ${shortened(name)}`;
   if (kind === 'sleep')
     return `sleep ${until ? `until ${time(until, isUtc.value)}` : elapsed(0, Number.parseInt(name, 10))}`;
   return `${kind.replace('_', ' ')} ${shortened(name)}${answers ? ` of step ${answers}` : ''}`;
@@ -265,7 +268,7 @@ function Steps({ name, run, attempts }: { name: string; run: Run; attempts: Atte
               <When at={step.started_at} />, {elapsed(step.started_at, step.ended_at)}
             </span>
             <div>
-              <Values of={{ input: step.input, result: step.result }} />
+              {step.kind !== 'write' && <Values of={{ input: step.input, result: step.result }} />}
               {step.options && (
                 <p class="muted">Options: {printable(Object.entries(step.options).map(optionText).join(', '))}</p>
               )}
@@ -374,6 +377,15 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
               {run.unread_signals?.map((unread, n) => (
                 <Values key={n} of={{ unread }} />
               ))}
+              {run.outputs && (
+                <Outputs
+                  key={name}
+                  kind={kind}
+                  id={id}
+                  names={run.outputs}
+                  generation={`${run.retries} ${run.resets} ${run.started_at}`}
+                />
+              )}
               <Steps name={name} run={run} attempts={attempts?.attempts ?? []} />
               <div class="acts">
                 {after > 0 && turnTo('Earlier steps', after - 100)}
