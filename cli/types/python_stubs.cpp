@@ -163,11 +163,11 @@ private:
     return names_.take(identifier_of(name, name_style::snake));
   }
 
-  void write_run_message(const kind& of, const operation& one, std::string_view type,
-                         const std::string& types) {
+  void write_handle(const kind& of, const operation& one, std::string_view type, const std::string& types,
+                    std::string_view maker = ".remote") {
     out_ << "\n\n"
-         << take_variable(of.name + ' ' + one.name) << ": " << type << '[' << types << "] = " << type
-         << ".remote(" << string_literal(one.name) << ", " << types << ")\n"
+         << take_variable(of.name + ' ' + one.name) << ": " << type << '[' << types << "] = " << type << maker
+         << '(' << string_literal(one.name) << ", " << types << ")\n"
          << python_docstring("", one.description);
   }
 
@@ -183,9 +183,10 @@ private:
       write_function("", "def " + take_variable(of.name), {}, one);
     }
     if (!of.messages.empty() || !of.queries.empty()) write_class(of);
-    for (const auto& one : of.signals) write_run_message(of, one, "posthorn.Signal", text_of(one.input));
+    for (const auto& one : of.signals) write_handle(of, one, "posthorn.Signal", text_of(one.input));
     for (const auto& one : of.updates)
-      write_run_message(of, one, "posthorn.Update", text_of(one.input) + ", " + text_of(one.reply));
+      write_handle(of, one, "posthorn.Update", text_of(one.input) + ", " + text_of(one.reply));
+    for (const auto& one : of.outputs) write_handle(of, one, "posthorn.Output", text_of(one.reply), "");
   }
 
   const model& cluster_;

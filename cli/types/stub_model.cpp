@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 namespace posthorn::stubs {
@@ -200,24 +201,32 @@ model read_model(const boost::json::value& openapi, const std::vector<std::strin
   model out;
   const auto* const paths = part(openapi, "paths").if_object();
   if (paths == nullptr) return out;
-  std::map<std::pair<std::string, std::string>, const schema_value*> sorted;
+  // An output may have the name of a message.
+  std::map<std::tuple<std::string, bool, std::string>, const schema_value*> sorted;
   for (const auto& path : *paths) {
-    const auto& post = part(path.value(), "post");
-    const auto name = text_at(part(post, "x-posthorn"), "kind");
+    const auto& get = part(path.value(), "get");
+    const bool is_output = text_at(part(get, "x-posthorn"), "role") == "output";
+    const auto& method = is_output ? get : part(path.value(), "post");
+    const auto name = text_at(part(method, "x-posthorn"), "kind");
     if (!name.empty() && (only.empty() || std::ranges::count(only, name) != 0))
-      sorted[{name, text_at(part(post, "x-posthorn"), "message")}] = &post;
+      sorted[{name, is_output, text_at(part(method, "x-posthorn"), "message")}] = &method;
   }
   schema_reader reader{openapi, out.records};
-  for (const auto& [names, post] : sorted) {
-    const auto& [name, message] = names;
+  for (const auto& [names, method] : sorted) {
+    const auto& [name, is_output, message] = names;
     if (out.kinds.empty() || out.kinds.back().name != name) out.kinds.push_back({name});
+    if (is_output) {
+      out.kinds.back().outputs.push_back(
+          {message, {}, {}, reader.read(part(*method, "x-value-schema"), {name, message, false})});
+      continue;
+    }
     operation read{
-        message, {}, reader.read(schema_of_body(part(*post, "requestBody")), {name, message, true}), {}};
+        message, {}, reader.read(schema_of_body(part(*method, "requestBody")), {name, message, true}), {}};
     if (read.input.is == shape::record) read.description = out.records[read.input.record].description;
     // A C++ handler without a declared reply may also send none.
-    const auto& reply = schema_of_body(part(part(*post, "responses"), "200"));
+    const auto& reply = schema_of_body(part(part(*method, "responses"), "200"));
     if (part(reply, "$ref").is_string()) read.reply = reader.read(reply, {name, message, false});
-    operations_in_role(out.kinds.back(), text_at(part(*post, "x-posthorn"), "role"))
+    operations_in_role(out.kinds.back(), text_at(part(*method, "x-posthorn"), "role"))
         .push_back(std::move(read));
   }
   reader.read_records();

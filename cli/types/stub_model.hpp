@@ -60,6 +60,7 @@ struct kind {
   std::string name;
   std::vector<operation> messages{}, queries{}, signals{}, updates{};
   std::vector<operation> starts{}, calls{};  // A workflow has one start, and an activity has one call.
+  std::vector<operation> outputs{};          // Their `reply` is the type of a value.
 };
 
 struct model {

@@ -274,6 +274,56 @@ const char* role_of_message(const kind_description& kind, const kind_description
   return kind.is_update(message.name) ? "update" : "signal";
 }
 
+// Describes a GET whose response consists of server-sent events. The caller adds its other parameters.
+json::object event_stream_operation(const kind_description& kind, const std::string& name, const char* events,
+                                    json::object value_schema) {
+  json::object out;
+  // No message has a name with this prefix.
+  out["operationId"] = openapi_name(kind.name) + "_posthorn." + openapi_name(name);
+  out["tags"].emplace_array().emplace_back(kind.name);
+  out["parameters"].emplace_array().push_back(component_reference("parameters/id"));
+  auto& responses = out["responses"].emplace_object();
+  auto& streamed = responses["200"].emplace_object();
+  streamed["description"] = events;
+  streamed["content"].emplace_object()["text/event-stream"].emplace_object()["schema"] =
+      typed_schema("string");
+  responses["default"] = component_reference("responses/error");
+  out["x-value-schema"] = std::move(value_schema);
+  return out;
+}
+
+json::object watch_operation(const kind_description& kind, const std::string& query, json::object input,
+                             json::object reply) {
+  auto out = event_stream_operation(
+      kind, "watch." + query,
+      "Server-sent events. The data of an unnamed event is the newest result. The named events are `stale`, "
+      "`end` and `failure`.",
+      std::move(reply));
+  out["summary"] = "Watch " + query;
+  json::object parameter{{"name", "input"}, {"in", "query"}, {"description", "The input of the query."}};
+  parameter["content"] = json_content(std::move(input));
+  out["parameters"].get_array().push_back(std::move(parameter));
+  return out;
+}
+
+json::object output_operation(const kind_description& kind, const std::string& output, json::object value) {
+  auto out = event_stream_operation(
+      kind, "read." + output,
+      "Server-sent events. The data of an unnamed event is an object with a `cursor` and the `type` `value`, "
+      "`retract`, `reset` or `end`. The event `failure` reports an error.",
+      std::move(value));
+  out["summary"] = "Read the output " + output;
+  out["x-posthorn"] = {{"kind", kind.name}, {"message", output}, {"role", "output"}};
+  auto& parameters = out["parameters"].get_array();
+  for (const auto& [name, place] : {std::pair{"after", "query"}, std::pair{"Last-Event-ID", "header"}}) {
+    json::object cursor{{"name", name}, {"in", place}, {"description", "Continues after this cursor."}};
+    cursor["schema"] = typed_schema("string");
+    parameters.push_back(std::move(cursor));
+  }
+  out["responses"].get_object()["204"].emplace_object()["description"] = "The cursor is that of the end.";
+  return out;
+}
+
 void add_openapi_kind(json::object& document, const kind_description& kind) {
   if (kind.messages.empty()) return;
   auto& paths = document["paths"].get_object();
@@ -295,6 +345,10 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
     if (!message.is_query && !kind.is_workflow) parameters.emplace_back("deadline");
     if (message.name == kind.input) parameters.emplace_back("reuse");
     if (kind.is_workflow && !message.is_query) start.add(message.name, body, reply);
+    if (message.is_query) {
+      paths[actor + "watch/" + percent_encoded(message.name)].emplace_object()["get"] =
+          watch_operation(kind, message.name, body, reply);
+    }
     auto post = openapi_operation(kind, message.name, std::move(reply), parameters);
     post["summary"] = (message.is_query               ? "Query "
                        : kind.is_update(message.name) ? "Update "
@@ -307,6 +361,14 @@ void add_openapi_kind(json::object& document, const kind_description& kind) {
   }
   if (kind.is_workflow)
     paths[actor + std::string{requests::start_type}].emplace_object()["post"] = start.finish();
+  for (const auto& [name, rule] : kind.outputs) {
+    auto value =
+        rule.schema.empty()
+            ? json::object{}
+            : add_json_schema(components, openapi_name(kind.name + '.' + name) + ".value", rule.schema);
+    paths[actor + "outputs/" + percent_encoded(name)].emplace_object()["get"] =
+        output_operation(kind, name, std::move(value));
+  }
   std::string fetch_name = "reply";
   while (kind.find(fetch_name) != nullptr) fetch_name += '_';
   auto get = openapi_operation(kind, fetch_name, any_reply, {"id", "key"});

@@ -77,8 +77,8 @@ def test_openapi_has_the_schemas_of_the_manifest(t):
     equal([each["content"]["application/json"]["schema"] for each in (add["requestBody"], add["responses"]["200"])], [reference, {}])
     equal(document["components"]["schemas"]["stock.add"]["properties"]["parts"]["items"], reference, "a schema that contains itself")
     equal(sorted(each["operationId"] for name, path in document["paths"].items() if name.startswith("/actors/") for each in path.values()),
-          ["order_approve", "order_posthorn.start", "order_progress", "order_reply", "order_start",
-           "stock_add", "stock_refuse", "stock_release", "stock_reply", "stock_reply_"])
+          ["order_approve", "order_posthorn.start", "order_posthorn.watch.progress", "order_progress", "order_reply", "order_start",
+           "stock_add", "stock_posthorn.watch.release", "stock_refuse", "stock_release", "stock_reply", "stock_reply_"])
 
 
 def test_runs_are_shown_signalled_and_cancelled(t):

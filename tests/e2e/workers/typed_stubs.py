@@ -24,7 +24,7 @@ TREE = {"type": "object", "description": "@ts-expect-error", "required": ["from"
     "inner": {"description": HOSTILE, "properties": {"w": TEXT, "items": {"type": "object", "additionalProperties": {"$ref": "#"}}}}}}
 # Its references multiply to 4 ** 30 alternatives.
 BOMB = {"$ref": "#/$defs/0", "$defs": {str(n): {"anyOf": [{"$ref": f"#/$defs/{n + 1}"}] * 4} for n in range(30)}}
-ODD_KINDS = [{"name": "class", "type": "actor", "queries": {"list": {}}, "messages": {
+ODD_KINDS = [{"name": "class", "type": "actor", "queries": {"list": {}}, "outputs": {"import": {"schema": TREE}, "a$b": {}}, "messages": {
     "import": {"schema": TREE, "reply": TREE}, "new": {"schema": BOMB}, "a:$b": {"schema": {"properties": {}}}, "a-b": {}, "__init__": {}}},
     *(actor(name, "int") for name in ("posthorn", "any", "none", "9", "a-b", "a.b", "then", "class-import"))]
 
@@ -37,11 +37,13 @@ class Item:
     picture: bytes = b""
 
 add, close = posthorn.Update("add", Item, Item), posthorn.Signal("close", Item)
+items = posthorn.Output("items", Item)
 
-@posthorn.workflow("cart")
+@posthorn.workflow("cart", outputs=[items])
 async def cart(context: posthorn.WorkflowContext, w: int = 100) -> int:
     added = await context.update(add)
     added.reply(added.value)
+    context.write(items, added.value)
     return w + added.value.price + (await context.signal(close)).price
 
 posthorn.serve("carts", [cart])
@@ -49,7 +51,7 @@ posthorn.serve("carts", [cart])
 
 TYPESCRIPT = """
 import assert from 'node:assert/strict';
-import { serve, workflow } from 'posthorn';
+import { allow, serve, workflow } from 'posthorn';
 import * as kinds from './kinds.ts';
 
 const own = workflow('own', async w => w.child(kinds.cppChild, await w.activity(kinds.cppActivity, { big: 2n ** 62n + 1n, blob: Uint8Array.of(255) })));
@@ -66,6 +68,10 @@ assert.deepEqual((await run.update(kinds.cartAdd, { price: 2, picture: Uint8Arra
 await app.query(kinds.cartQueries, '1').progress();
 await run.signal(kinds.cartClose, { price: 3 });
 assert.equal(await run.result(), 105);
+const prices: number[] = [];
+for await (const event of app.read(kinds.cart, '1', kinds.cartItems)) if (event.type === 'value') prices.push(event.value.price);
+assert.deepEqual(prices, [2]);
+assert.deepEqual(allow(kinds.cart, '1', [kinds.cartClose, kinds.cartItems]), { kind: 'cart', id: '1', handlers: ['close'], outputs: ['items'] });
 await app.close();
 
 export function mistakes() {
@@ -101,6 +107,8 @@ def check(client: posthorn.Client) -> None:
     client.call(kinds.CartQueries.progress, "1")
     run.signal(kinds.cart_close, kinds.CartCloseInput(price=3))
     assert typing.assert_type(run.result(), int) == 15
+    [event] = client.read(kinds.cart, "1", kinds.cart_items)
+    assert isinstance(event, posthorn.OutputValue) and typing.assert_type(event.value["price"], int) == 2
     if typing.TYPE_CHECKING:  # A strict mypy reports an unused `ignore`.
         client.call(kinds.Class.import_, "1", from_="a", list_=[{"from": 1}])  # type: ignore
         client.call(kinds.CppActor.pass_on, "1", big="many")  # type: ignore

@@ -79,13 +79,32 @@ TEST_CASE("a struct that contains itself refers to its own component", "[openapi
   CHECK(follow_references(document) > 20);
 }
 
+TEST_CASE("a query can be watched, and an output has the schema of its values", "[openapi]") {
+  http::kind_description described{
+      "lab", false, {{"Node", schema_of<Node>()}, {"Value", schema_of<Value>(), schema_of<Node>(), true}}};
+  described.outputs["any"] = {};
+  described.outputs["text"].schema = R"({"type":"string"})";
+  const boost::json::value document = http::openapi_of({described}, "");
+  const std::string actor = "/paths/~1actors~1lab~1{id}~1";
+  CHECK(at(document, actor + "watch~1Value/get/x-value-schema") ==
+        R"({"$ref":"#/components/schemas/lab.Node"})");
+  CHECK(at(document, actor + "watch~1Value/get/parameters/1/content/application~1json/schema") ==
+        R"({"$ref":"#/components/schemas/lab.Value"})");
+  CHECK_THROWS(document.at_pointer(actor + "watch~1Node"));
+  CHECK(at(document, actor + "outputs~1any/get/x-value-schema") == "{}");
+  CHECK(at(document, actor + "outputs~1text/get/x-value-schema") ==
+        R"({"$ref":"#/components/schemas/lab.text.value"})");
+  CHECK(at(document, "/components/schemas/lab.text.value/type") == R"("string")");
+  CHECK(follow_references(document) > 20);
+}
+
 TEST_CASE("a merged document has the kinds of all nodes", "[openapi]") {
   auto document = http::openapi_of({}, "/mq");
   const auto shared_count = follow_references(document);
   for (const auto& other :
        {document_of("one"), document_of("two"), document_of("one"), boost::json::value(7)})
     http::merge_openapi(document, other);
-  CHECK(document["paths"].as_object().size() == 6);
+  CHECK(document["paths"].as_object().size() == 8);
   CHECK(at(document, "/servers/0/url") == R"("/mq")");
   CHECK(follow_references(document) == 2 * follow_references(document_of("one")) - shared_count);
 }
