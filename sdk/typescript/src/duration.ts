@@ -24,6 +24,11 @@ export function timeLimit(duration: Duration | undefined): number | undefined {
   return duration === undefined ? undefined : Math.max(milliseconds(duration), 1);
 }
 
+/** Is like `timeLimit`, but also accepts `Infinity`. */
+export function timeoutOf(duration: Duration): number {
+  return duration === Number.POSITIVE_INFINITY ? duration : timeLimit(duration)!;
+}
+
 /** Converts an instant to whole milliseconds since 1970, rounding up. */
 export function dateOf(instant: Instant): number {
   const time = typeof instant === 'string' ? parseDate(instant) : instant?.valueOf();

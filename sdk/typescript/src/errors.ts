@@ -100,7 +100,7 @@ export function failureOf(error: unknown, depth = 0): Rejection | StepError | un
  *   complete.
  * - `conflict`: the idempotency key was used for another message.
  * - `invalid`, `forbidden`, `not_found`: the node did not accept the call.
- * - `overloaded`: too many calls are open, so this one was not sent.
+ * - `overloaded`: too many calls are open, or the subject of a call token is above its limits. The call was not made.
  * - `dropped`: the call had not begun by its `deadline`, so it was not handled.
  * - `timeout`, `closed`: the client stopped waiting. The message may still be handled.
  * - `unavailable`: no node could be reached.

@@ -23,6 +23,7 @@ export type { Client, ClientOptions, FindOptions } from './client/client.js';
 export type { Job, JobOptions, Jobs } from './client/jobs.js';
 export type { LimitBounds, LimitDefinition, LimitOptions, LimitStatus, LimitSummary, Limits } from './client/limits.js';
 export type { ListFilter, ListOptions, ListPage, ListRow } from './client/lists.js';
+export type { OutputEvent, OutputReader, ReadOptions } from './client/output-reader.js';
 export type { ResetPlan, ResetStep, Run, RunDescription, RunState, StartedRun, StepDescription } from './client/run.js';
 export type {
   ScheduleDefinition,
@@ -33,6 +34,15 @@ export type {
 } from './client/schedules.js';
 export type { PagingOptions, RunCount, RunFilter, RunPage, RunSummary, SearchState } from './client/search.js';
 export type { StartOptions } from './client/starts.js';
+export {
+  allow,
+  type CallToken,
+  type RunRights,
+  type TokenOptions,
+  type TokenRule,
+  type Tokens,
+} from './client/tokens.js';
+export type { Watch, WatchOptions } from './client/watch.js';
 export { type ConnectOptions, connect } from './connect.js';
 export type { DelayOptions } from './delay.js';
 export type { Duration, Instant } from './duration.js';
@@ -48,12 +58,15 @@ export {
   retry,
   StepError,
 } from './errors.js';
+export { remote } from './handles.js';
 export type { Hook, HookInfo, HookOptions } from './hooks.js';
 export type { Stored } from './json.js';
 export type { LineSource } from './json-lines.js';
-export { type Kind, type KindOptions, remote } from './kind.js';
+export type { Kind, KindOptions } from './kind.js';
+export { type Output, type OutputOptions, output } from './output.js';
 export type { Schema } from './schema.js';
 export { type App, type ServeOptions, serve } from './serve.js';
+export type { User } from './user.js';
 export type { ConnectionOptions } from './wire/settings.js';
 export type { WorkerOptions } from './worker/worker.js';
 export { activity } from './workflows/activity.js';
@@ -71,7 +84,7 @@ export type {
 } from './workflows/context.js';
 export type { IdReuse } from './workflows/id-reuse.js';
 export { type Signal, signal } from './workflows/signal.js';
-export type { Step } from './workflows/step.js';
+export type { SignalStep, Step } from './workflows/step.js';
 export { type Update, type UpdateRequest, update } from './workflows/update.js';
 export { workflow } from './workflows/workflow.js';
 export type { Workflow, WorkflowOptions } from './workflows/workflow-types.js';

@@ -1,4 +1,4 @@
-import { missingJson } from './missing-message.js';
+import { checkNoLoss, missingJson, portableForm, wellFormed } from './json-text.js';
 import { comesBackEqual, findChange } from './plain-data.js';
 import type { Tolerance } from './receivers.js';
 import { currentScope } from './scope.js';
@@ -45,9 +45,7 @@ export function toJson(value: unknown, what: string, encoding: Encoding = {}): s
     throw new TypeError(`${what} is not JSON: ${error instanceof Error ? error.message : error}`);
   }
   if (text === undefined) throw new TypeError(`${what} is not JSON: it is of the type ${typeof value}`);
-  // Each lost value leaves one of these two.
-  const loss = !isEqual && (text.includes('{}') || text.includes('null')) && findLoss(value);
-  if (loss) throw new TypeError(`${what} is not JSON: ${loss.path.join('.') || 'it'} is ${loss.found}`);
+  if (!isEqual) checkNoLoss(value, text, what);
   const json = wellFormed(text);
   const change = site && !isEqual && describeChange(value, json, what, encoding);
   if (change) refuseOrWarn(site, change);
@@ -68,12 +66,6 @@ export function describeChange(
   const field = fields?.find(name => name === change.path[0]);
   const place = field === undefined ? what : `the field '${field}' of ${what}`;
   return `${place} contains ${change.what}, which JSON does not bring back: ${change.advice}`;
-}
-
-/** Replaces each half of a surrogate pair with U+FFFD, as UTF-8 does. `JSON.stringify` escapes it, which the node refuses. */
-export function wellFormed(json: string): string {
-  if (!json.includes('\\ud')) return json;
-  return json.replace(/\\(?:\\|ud[89a-f]..)/g, found => (found === '\\\\' ? found : '\ufffd'));
 }
 
 /** Like `toJson`, but writes a bigint as a string of digits, and bytes as an array of numbers. */
@@ -102,10 +94,6 @@ export function messageJson(message: unknown, site?: Site, tolerance?: Tolerance
   return message === undefined ? missingJson : portableJson(message, 'the message', site, tolerance);
 }
 
-export function fromJson(text: string | undefined): unknown {
-  return text ? JSON.parse(text) : undefined;
-}
-
 // A state does not get these forms, because its next turn would read another type than its code declares.
 function stringifyWithBigints(value: unknown): string | undefined {
   try {
@@ -114,27 +102,4 @@ function stringifyWithBigints(value: unknown): string | undefined {
     // Unless a bigint was the cause, the second pass throws again.
     return JSON.stringify(value, portableForm);
   }
-}
-
-/** Returns the forms in which the other languages read 64-bit integers and bytes. */
-function portableForm(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  const original = this[key];
-  if (original instanceof Uint8Array) return Array.from(original);
-  return typeof value === 'bigint' ? String(value) : value;
-}
-
-// `JSON.stringify` has accepted the value, so it has no cycle and its depth is bounded.
-function findLoss(value: unknown): { path: string[]; found: string } | undefined {
-  if (typeof value === 'number' && !Number.isFinite(value)) return { path: [], found: String(value) };
-  if (typeof value !== 'object' || value === null || 'toJSON' in value || value instanceof Uint8Array) return undefined;
-  const keys = Object.keys(value);
-  if (keys.length === 0) {
-    const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
-    if (tag !== 'Object' && tag !== 'Array') return { path: [], found: `of the type ${tag}` };
-  }
-  for (const key of keys) {
-    const loss = findLoss((value as Record<string, unknown>)[key]);
-    if (loss) return { path: [key, ...loss.path], found: loss.found };
-  }
-  return undefined;
 }

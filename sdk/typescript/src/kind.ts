@@ -3,6 +3,7 @@
 import { checkNoOthers, checkString } from './arguments.js';
 import { checkNoDelay, type DelayOptions } from './delay.js';
 import { type Duration, milliseconds } from './duration.js';
+import { addressOf, stub } from './handles.js';
 import { messageJson, type Stored } from './json.js';
 import { consumerTolerance, toleranceOf } from './receivers.js';
 import type { Schema } from './schema.js';
@@ -17,17 +18,6 @@ export interface Kind<Messages = unknown, Queries = unknown, Index extends strin
   readonly name: string;
   /** Carries the types. It does not exist at run time. */
   readonly '~types'?: { messages: Messages; queries: Queries; index: Index; rows?: Rows };
-}
-
-/**
- * Refers to a kind without importing its code, which may be in another service or language.
- *
- * @example
- * const stock = remote<typeof import('./shop.js').stock>('stock');
- * const account = remote<Actor<{ Deposit(m: { amount: number }): { balance: number } }>>('account');
- */
-export function remote<K extends Kind>(name: string): K {
-  return { name: checkString(name, 'the name of a kind') } as K;
 }
 
 /** Options of both actors and workflows. */
@@ -67,31 +57,18 @@ export type Sender<Messages, Result = void, Rest extends unknown[] = []> = {
   readonly [K in keyof Messages]: (...args: Arguments<MessageOf<Messages[K]>, Rest>) => Result;
 };
 
+/** One method for each message, which resolves with its reply. */
+export type Caller<Messages, Options> = {
+  readonly [K in keyof Messages]: (
+    ...args: Arguments<MessageOf<Messages[K]>, [options?: Options]>
+  ) => Promise<ReplyOf<Messages[K]>>;
+};
+
 /** An encoded message with its receiver. */
 export interface Outgoing {
   readonly to: string;
   readonly type: string;
   readonly body: string;
-}
-
-export function addressOf(kind: Kind, id: string): string {
-  if (checkString(id, 'the id') === '') throw new TypeError(`the id of a '${kind.name}' must not be empty`);
-  return `${checkString(kind.name, 'the name of a kind')}/${id}`;
-}
-
-type Dispatch = (type: string, message: unknown, options: never) => unknown;
-
-const stubTraps: ProxyHandler<{ dispatch: Dispatch }> = {
-  get({ dispatch }, type) {
-    // Awaiting or printing a stub must not send a message.
-    if (typeof type !== 'string' || type === 'then' || type === 'toJSON') return undefined;
-    return (message: unknown, options: never) => dispatch(type, message, options);
-  },
-};
-
-/** Returns an object whose methods all call `dispatch` with their name. */
-export function stub<T>(dispatch: Dispatch): T {
-  return new Proxy({ dispatch }, stubTraps) as T;
 }
 
 /** Returns the stub of `send(kind, id, options)` in a turn or a workflow. */

@@ -1,12 +1,10 @@
 // Decides what the code gets for a message that its sender has left out.
 
 import { isDeepStrictEqual } from 'node:util';
+import { missingJson } from './json-text.js';
 import { type Schema, trySchema } from './schema.js';
 import type { UserFunction } from './source-lines.js';
 import { refuseOrWarn, type Site, warnAt } from './strict.js';
-
-/** Every receiver can read this as an empty object. The space tells this SDK that the sender gave none. */
-export const missingJson = '{ }';
 
 /** The code that gets a message. A signal has no function. */
 export interface Reader {

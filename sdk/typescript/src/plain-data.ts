@@ -1,7 +1,5 @@
 // Finds the parts of a value that JSON would bring back as something else.
 
-import { types } from 'node:util';
-
 export type Path = readonly (string | number)[];
 
 /** Describes a part without its data, and says what to use instead. */
@@ -17,6 +15,11 @@ export function isPlain(value: unknown): value is Record<string | number, unknow
   if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return true;
   if (Array.isArray(value)) return Array.isArray(prototype);
   return Object.getPrototypeOf(prototype) === null && Object.keys(prototype).length === 0;
+}
+
+/** Unlike `instanceof`, it also accepts a date from another realm. */
+export function isDate(value: unknown): value is Date {
+  return Object.prototype.toString.call(value) === '[object Date]';
 }
 
 /**
@@ -79,8 +82,9 @@ function changeOf(value: unknown): Change | undefined {
   if (typeof value === 'number' && !Number.isFinite(value))
     return { what: 'a number that is not finite', advice: 'use null' };
   if (typeof value !== 'object' || value === null) return undefined;
-  if (types.isDate(value)) return { what: 'a Date', advice: 'convert it with getTime() or toISOString()' };
-  if (types.isUint8Array(value)) return { what: 'bytes', advice: 'convert them to a string, or with Array.from()' };
+  if (isDate(value)) return { what: 'a Date', advice: 'convert it with getTime() or toISOString()' };
+  if (Object.prototype.toString.call(value) === '[object Uint8Array]')
+    return { what: 'bytes', advice: 'convert them to a string, or with Array.from()' };
   if (!isPlain(value)) return { what: classOf(value), advice: 'copy its data into a plain object' };
   if (typeof value.toJSON === 'function') return { what: 'an object with `toJSON`', advice: 'call that yourself' };
   if (hasHiddenKeys(value))

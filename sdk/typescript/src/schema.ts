@@ -7,13 +7,14 @@ export interface Schema<Input = unknown, Output = Input> {
     readonly version: 1;
     readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
-    readonly jsonSchema?: { readonly input: (options: { target: 'draft-2020-12' }) => Record<string, unknown> };
+    readonly jsonSchema?: { readonly input: Describe; readonly output?: Describe };
   };
 }
 
 export type InputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['input'] : never;
 export type OutputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
 
+type Describe = (options: { target: 'draft-2020-12' }) => Record<string, unknown>;
 type Validation<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
 
 interface Issue {
@@ -62,9 +63,9 @@ export function lackingFields(schema: Schema, value: unknown): string[] {
 }
 
 /** Returns the JSON Schema for OpenAPI, if the library can make one. */
-export function jsonSchemaOf(schema: Schema | undefined): object | undefined {
+export function jsonSchemaOf(schema: Schema | undefined, side: 'input' | 'output' = 'input'): object | undefined {
   try {
-    return schema?.['~standard'].jsonSchema?.input({ target: 'draft-2020-12' });
+    return schema?.['~standard'].jsonSchema?.[side]?.({ target: 'draft-2020-12' });
   } catch {
     // Libraries throw for types that JSON Schema cannot express. Such messages are still validated.
     return undefined;

@@ -3,6 +3,7 @@ import { checkString, checkText } from '../arguments.js';
 import { type Definition as Arguments, definition as definedBy } from '../definition.js';
 import { milliseconds } from '../duration.js';
 import { kindOptions } from '../kind.js';
+import { DeclaredOutputs } from '../output.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
@@ -52,6 +53,7 @@ export class ActorKind {
   readonly [definedBy]: Arguments;
   readonly state: StateFormat;
   readonly maps: string[];
+  readonly outputs: DeclaredOutputs;
   readonly messages: Map<string, Handler>;
   readonly queries: Map<string, Handler>;
   readonly replies: Map<string, Handler>;
@@ -77,6 +79,7 @@ export class ActorKind {
       replies,
       indexes,
       lists,
+      outputs,
       subscriptions,
       ...options
     } = definition;
@@ -84,6 +87,7 @@ export class ActorKind {
     this[definedBy] = ['actor', definition];
     this.state = new StateFormat(state, version, migrations);
     this.maps = Object.keys(maps ?? {});
+    this.outputs = new DeclaredOutputs(name, outputs);
     this.messages = handlersOf(on, schemas);
     this.queries = handlersOf(queries, schemas);
     this.replies = handlersOf(replies, {});
@@ -140,6 +144,7 @@ export class ActorKind {
       queries: forms(this.queries),
       indexes: this.#indexes.map(([name]) => name),
       maps: this.maps,
+      outputs: this.outputs.manifest(),
       subscriptions: this.#subscriptions,
       options: this.#options,
     };

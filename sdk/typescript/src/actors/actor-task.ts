@@ -65,7 +65,7 @@ export class ActorTask {
         if (!task.isAborted) this.#succeed(turn, result, cleared, site);
         if (late && turn.hasSucceeded) late.watch(turn);
       } catch (error) {
-        if (!task.isAborted) this.#fail(at, error, handler);
+        if (!task.isAborted) this.#fail(at, error, handler, turn);
       } finally {
         if (turn) turn.isOpen = false;
       }
@@ -107,7 +107,7 @@ export class ActorTask {
     const reply = bodies.add(turn.replyOf(result), 'the result');
     const end = at === this.#messages.length - 1 || turn.has('unstash') || turn.has('forget');
     if (turn.of === 'query') {
-      this.task.result({ at, verdict: 'done', reply, b: bodies.all }, end);
+      this.task.result({ at, verdict: 'done', reply, readsUser: turn.hasReadUser || undefined, b: bodies.all }, end);
       return;
     }
     const json = this.kind.state.stringify(turn.state, turn.resetsState ? undefined : cleared, site);
@@ -167,9 +167,10 @@ export class ActorTask {
     this.#version = version;
   }
 
-  #fail(at: number, error: unknown, handler?: Handler): void {
+  #fail(at: number, error: unknown, handler?: Handler, turn?: TurnRecorder): void {
     const result = resultOfError(this.task, `'${this.#messages[at]?.type ?? 'index'}'`, error, handler?.code);
-    this.task.result({ at, ...result }, result.verdict === 'failed' || at >= this.#messages.length - 1);
+    const readsUser = (turn?.of === 'query' && turn.hasReadUser) || undefined;
+    this.task.result({ at, ...result, readsUser }, result.verdict === 'failed' || at >= this.#messages.length - 1);
   }
 }
 

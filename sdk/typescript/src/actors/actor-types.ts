@@ -1,5 +1,6 @@
 import type { Duration } from '../duration.js';
 import type { Kind, KindOptions } from '../kind.js';
+import type { Output } from '../output.js';
 import type { ListFunctions } from './lists.js';
 import type { Answer, Turn } from './turn.js';
 
@@ -77,5 +78,7 @@ export interface ActorDefinition<
   indexes?: Record<Index, (state: NoInfer<State>) => string | null | undefined>;
   /** Sorted lists, which `client.list` reads page by page. Each function returns `{ value, sort, row }` or nothing. */
   lists?: Lists;
+  /** The logs to which `turn.write` may append. */
+  outputs?: readonly Output[];
   subscriptions?: readonly Subscription<NoInfer<keyof On>>[];
 }

@@ -3,6 +3,7 @@
 import { types } from 'node:util';
 import { checkFunction, checkNoOthers, checkText } from '../arguments.js';
 import { type Stored, toJson } from '../json.js';
+import { sortKeyOf } from './sort-key.js';
 
 /** The place of one actor in a list. */
 export interface ListEntry<Row = unknown> {
@@ -40,14 +41,6 @@ export function indexOfList(name: string, compute: ListFunctions<object>[string]
     return entry === undefined || entry === null || entry === false ? null : entryJson(entry, list);
   };
   return [listPrefix + name, encode] as const;
-}
-
-export function sortKeyOf(given: number | Date, what: string): number {
-  const key = types.isDate(given) ? given.getTime() : given;
-  if (typeof key !== 'number')
-    throw new TypeError(`${what} must be a number or a Date, but is of the type ${typeof key}`);
-  if (Math.abs(key) <= 2 ** 53) return key;
-  throw new RangeError(`${what} must be a finite number between -2^53 and 2^53, but is ${key}`);
 }
 
 function entryJson(entry: ListEntry, list: string): string {

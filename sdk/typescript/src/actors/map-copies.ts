@@ -1,4 +1,4 @@
-import { wellFormed } from '../json.js';
+import { wellFormed } from '../json-text.js';
 import { contains } from '../plain-data.js';
 
 /** The place of a value in a map, as of a moment in the turn. */

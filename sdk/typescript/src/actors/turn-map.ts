@@ -1,6 +1,7 @@
 import { checkInteger, checkString } from '../arguments.js';
 import { handled } from '../errors.js';
-import { fromJson, toJson } from '../json.js';
+import { toJson } from '../json.js';
+import { fromJson } from '../json-text.js';
 import type { Site } from '../strict.js';
 import { type Item, textAt } from '../wire/items.js';
 import type { ActorMap, PageOptions } from './maps.js';

@@ -3,11 +3,14 @@ import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, milliseconds, timeLimit } from '../duration.js';
 import { type ErrorDetail, encodeReason } from '../error-details.js';
 import { handled } from '../errors.js';
+import { addressOf, stub } from '../handles.js';
 import { resultJson } from '../json.js';
-import { addressOf, type Kind, outgoing, type PublishOptions, publication, sender, stub } from '../kind.js';
+import { type Kind, outgoing, type PublishOptions, publication, sender } from '../kind.js';
+import type { Output } from '../output.js';
 import type { Scope } from '../scope.js';
 import { lineOfCaller, type UserFunction } from '../source-lines.js';
 import { refuseOrWarn, warnAt } from '../strict.js';
+import { type User, userOf } from '../user.js';
 import { lackOf, release05 } from '../wire/features.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
@@ -30,6 +33,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   isOpen = true;
   hasSucceeded = false;
   hasReportedLateChange = false;
+  hasReadUser = false;
   /** Programs of 0.4 may assign `{}` to get all defaults back. */
   resetsState = false;
   readonly #kind: ActorKind;
@@ -38,6 +42,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   #maps: Record<string, TurnMap> | undefined;
   #copies: MapCopies | undefined;
   #state: object;
+  #user: User | undefined;
   #isWatchingState = false;
 
   constructor(
@@ -95,6 +100,12 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     return this.#message.traceparent;
   }
 
+  get user(): User | undefined {
+    this.hasReadUser = true;
+    this.#user ??= userOf(this.#message.user);
+    return this.#user;
+  }
+
   get envelope(): Envelope {
     const {
       type,
@@ -140,6 +151,11 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     checkNoDelay(options, 'a publish');
     const { type, body } = publication(exchange, routingKey, message, options?.type, this);
     this.record({ do: 'publish', exchange, routingKey, type }, body);
+  }
+
+  write(output: Output, value: unknown): void {
+    const body = this.#kind.outputs.encode(output, value, this);
+    this.record({ do: 'write', output: output.name }, body);
   }
 
   defer<T>(): Deferred<T> {

@@ -2,6 +2,8 @@ import type { DelayOptions } from '../delay.js';
 import type { Duration } from '../duration.js';
 import type { ErrorDetail } from '../error-details.js';
 import type { Arguments, Kind, PublishOptions, Sender } from '../kind.js';
+import type { Output } from '../output.js';
+import type { User } from '../user.js';
 import type { Signal } from '../workflows/signal.js';
 import type { ActorMap, MapOf, ReadonlyActorMap } from './maps.js';
 
@@ -46,6 +48,11 @@ export interface View<Maps = unknown> {
   /** The node's time at the start of this turn, in milliseconds since 1970. */
   readonly now: number;
   readonly envelope: Envelope;
+  /**
+   * The user that has called through an SDK or HTTP. A message from an actor, a timer or another protocol has none.
+   * Watches of different users share a query's result unless the query reads this.
+   */
+  readonly user: User | undefined;
   /** Aborts when the result can no longer count, as after a timeout. Pass it to `fetch` and its like. */
   readonly signal: AbortSignal;
   readonly maps: { readonly [K in keyof Maps]: ReadonlyActorMap<ValueOf<Maps[K]>> };
@@ -79,6 +86,9 @@ export interface Turn<State = object, Maps = unknown, Replies extends string = n
 
   /** Publishes JSON to an exchange, for consumers in any protocol. */
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void;
+
+  /** Appends a value to one of the kind's `outputs`. Readers get it once the turn is committed. */
+  write<T>(output: Output<unknown, T>, value: NoInfer<T>): void;
 
   /** Lets the caller wait for `reply` in a later turn. Return the address, so that the caller's result has the type `T`. */
   defer<T = unknown>(): Deferred<T>;

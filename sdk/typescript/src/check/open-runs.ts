@@ -1,6 +1,6 @@
 import type { Client } from '../client/client.js';
 import { PosthornError } from '../errors.js';
-import { remote } from '../kind.js';
+import { remote } from '../handles.js';
 import type { Workflow } from '../workflows/workflow-types.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
 

@@ -69,11 +69,18 @@ interface Line {
   text: string;
 }
 
+interface Batch {
+  lines: Line[];
+  /** The lines that could not be read. */
+  failed: ImportFailure[];
+}
+
 const batchCountMax = 1000;
+const openBatchesMax = 3;
 const pauseMin = 50;
 const pauseMax = 1000;
 
-/** One import. It keeps one batch of lines in memory. */
+/** One import. It sends up to three batches of lines at once, and keeps one more in memory. */
 export class ActorImport {
   readonly #args: object;
   readonly #wait: WaitOptions;
@@ -91,14 +98,29 @@ export class ActorImport {
 
   async run(source: LineSource<ActorLine>): Promise<ImportReport> {
     const report: ImportReport = { created: 0, replaced: 0, skipped: 0, failed: [] };
-    for await (const { lines, failed } of batchesOf(source)) {
-      const results = await this.send(lines);
-      for (const [at, { actor, outcome, reason }] of results.entries()) {
-        if (outcome === 'created' || outcome === 'replaced' || outcome === 'skipped') report[outcome]++;
-        else failed.push({ line: lines[at]!.number, actor, outcome, reason: reason ?? outcome } as ImportFailure);
+    const open: { actors: Set<unknown>; results: Promise<unknown>; reported: Promise<void> }[] = [];
+    let hasFailed = false;
+    const onFailure = () => {
+      hasFailed = true;
+    };
+    try {
+      for await (const batch of batchesOf(source)) {
+        const actors = batch.lines.map(actorOf).filter(actor => actor !== undefined);
+        // The lines of one actor must be stored in their order, even if an earlier batch has to be repeated.
+        const mustWait = () => open.some(earlier => actors.some(actor => earlier.actors.has(actor)));
+        while (open.length === openBatchesMax || mustWait()) await open.shift()!.reported;
+        if (hasFailed) break;
+        const results = this.send(batch.lines);
+        const previous = open.at(-1)?.reported ?? Promise.resolve();
+        const reported = previous.then(async () => this.#addResults(report, batch, await results));
+        results.catch(onFailure);
+        reported.catch(onFailure);
+        open.push({ actors: new Set(actors), results, reported });
       }
-      for (const failure of failed.sort((a, b) => a.line - b.line)) report.failed.push(failure);
-      this.#onProgress?.(report);
+      await open.at(-1)?.reported;
+    } finally {
+      // No batch may be repeated after the import has failed.
+      await Promise.allSettled(open.flatMap(({ results, reported }) => [results, reported]));
     }
     return report;
   }
@@ -124,12 +146,24 @@ export class ActorImport {
     return results;
   }
 
+  #addResults(report: ImportReport, { lines, failed }: Batch, results: LineResult[]): void {
+    for (const [at, { actor, outcome, reason }] of results.entries()) {
+      if (outcome === 'created' || outcome === 'replaced' || outcome === 'skipped') report[outcome]++;
+      else failed.push({ line: lines[at]!.number, actor, outcome, reason: reason ?? outcome } as ImportFailure);
+    }
+    for (const failure of failed.sort((a, b) => a.line - b.line)) report.failed.push(failure);
+    this.#onProgress?.(report);
+  }
+
   async #request(lines: string[]): Promise<LineResult[]> {
     const args = { lines, ...this.#args };
     try {
       return (await this.requests.control<{ results: LineResult[] }>('actors.import', args, 'idempotent', this.#wait))
         .results;
     } catch (error) {
+      // The other batches may have used up the client's `openCallsMax` or `openBytesMax`.
+      if (error instanceof PosthornError && error.code === 'overloaded')
+        return lines.map(() => ({ outcome: 'unavailable', reason: error.message }));
       // Escapes can make one line too large for a call. Such a line is alone in its batch.
       if (!(error instanceof PosthornError && error.code === 'invalid' && sizeInCall(lines[0]!) > lineSizeMax))
         throw error;
@@ -149,8 +183,7 @@ export function describeFailures(failures: readonly string[]): string {
   return [...shown, ...(rest > 0 ? [`and ${rest} more`] : [])].map(line => `\n${line}`).join('');
 }
 
-/** `failed` has the lines that could not be read. */
-async function* batchesOf(source: LineSource<ActorLine>): AsyncGenerator<{ lines: Line[]; failed: ImportFailure[] }> {
+async function* batchesOf(source: LineSource<ActorLine>): AsyncGenerator<Batch> {
   const empty = () => ({ lines: [] as Line[], failed: [] as ImportFailure[], size: 0 });
   let batch = empty();
   for await (const line of numberedLines(source, lineJson)) {
@@ -167,6 +200,15 @@ async function* batchesOf(source: LineSource<ActorLine>): AsyncGenerator<{ lines
     batch.size += size;
   }
   yield batch;
+}
+
+/** Returns `undefined` if the line is invalid. The node then gives the reason. */
+function actorOf({ text }: Line): unknown {
+  try {
+    return JSON.parse(text).actor;
+  } catch {
+    return undefined;
+  }
 }
 
 function sizeInCall(line: string): number {

@@ -1,8 +1,9 @@
 import { checkString } from '../arguments.js';
 import { PosthornError } from '../errors.js';
 import { losesDigits } from '../exact-numbers.js';
+import { addressOf } from '../handles.js';
 import type { LineSource } from '../json-lines.js';
-import { addressOf, type Kind } from '../kind.js';
+import type { Kind } from '../kind.js';
 import {
   ActorImport,
   type ActorLine,

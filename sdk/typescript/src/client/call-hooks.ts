@@ -1,5 +1,5 @@
 import type { HookInfo } from '../hooks.js';
-import { fromJson } from '../json.js';
+import { fromJson } from '../json-text.js';
 import { type Item, textAt } from '../wire/items.js';
 
 /** Describes a call to the hooks. Returns `undefined` for one that sends no message, such as a search. */

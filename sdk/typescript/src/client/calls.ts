@@ -1,27 +1,31 @@
 import { checkInteger, checkString } from '../arguments.js';
 import { captureContext } from '../async-context.js';
 import type { DelayOptions } from '../delay.js';
-import { type Duration, timeLimit } from '../duration.js';
+import { type Duration, timeoutOf } from '../duration.js';
 import type { Environment } from '../environment.js';
-import { decodeReason } from '../error-details.js';
-import { type ErrorCode, handled, PosthornError } from '../errors.js';
+import { handled, PosthornError } from '../errors.js';
 import { type HookOptions, Hooks } from '../hooks.js';
-import { fromJson } from '../json.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
+import { sleep } from '../sleep.js';
 import {
   checkControls,
   checkFeature,
   deadlines,
   features,
+  live,
   needsControls,
+  needsLive,
   needsRelease05,
   release05,
 } from '../wire/features.js';
-import { checkSize, type Item, textAt, type Welcome } from '../wire/items.js';
+import { checkSize, type Item, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { hookInfoOf } from './call-hooks.js';
 import { Deduplication } from './deduplication.js';
+import type { Poller } from './polling.js';
+import { RepeatedCalls, type Repetition } from './repeated-calls.js';
+import { decodeReply } from './replies.js';
 
 export interface WaitOptions {
   /** How long to wait, across all reconnects. `Infinity` sets no limit. The message may still be handled later. */
@@ -92,9 +96,11 @@ const sweepPeriod = 100;
 const resultPeriod = 30_000;
 
 /** The open calls of a client. Each is repeated until it has a reply or its time is over. */
-export class Calls {
+export class Calls implements Poller {
   readonly #open = new Map<unknown, OpenCall>();
   readonly #deduplication: Deduplication;
+  /** The open polls of watches and reads. They have no timeout, and count against no limit. */
+  readonly #polls: RepeatedCalls;
   readonly #timeout: number;
   readonly #deadline: number;
   readonly #countMax: number;
@@ -120,6 +126,7 @@ export class Calls {
     private readonly isOfWorker = false,
   ) {
     this.#deduplication = new Deduplication(environment.uuid().replaceAll('-', ''));
+    this.#polls = new RepeatedCalls(transport, () => ++this.#lastId);
     this.#hooks = Hooks.of(options, options.log ?? logToStderr);
     this.#timeout = timeoutOf(options.timeout ?? '60s');
     this.#deadline = timeoutOf(options.deadline ?? Number.POSITIVE_INFINITY);
@@ -188,6 +195,15 @@ export class Calls {
     });
   }
 
+  poll(item: Item, repetition: Repetition): Promise<Item> {
+    if (!this.#ready && !this.#end) void this.ready();
+    return this.#polls
+      .make(() => item, repetition)
+      .finally(() => {
+        if (this.#disconnectsWhenIdle) this.#startSweeper();
+      });
+  }
+
   /** The default timeout of a wait that polls. */
   get pollTimeout(): number {
     return Number.POSITIVE_INFINITY;
@@ -199,8 +215,8 @@ export class Calls {
   }
 
   /** Waits between two polls. */
-  pause(time: number): Promise<void> {
-    return new Promise(resolve => setTimeout(resolve, time));
+  pause(time: number, signal?: AbortSignal): Promise<void> {
+    return sleep(time, signal);
   }
 
   close(): Promise<void> {
@@ -222,7 +238,8 @@ export class Calls {
       if (now >= call.endsAt) this.#abandon(call, timeoutError(call, this.#outage ?? call.lastFailure));
       else if (!call.isSent) this.#send(call, call.endsAt - now);
     }
-    if (this.#disconnectsWhenIdle && this.#ready && [...this.#open.values()].every(call => call.isAbandoned)) {
+    const mayDisconnect = this.#disconnectsWhenIdle && this.#polls.size === 0;
+    if (mayDisconnect && this.#ready && [...this.#open.values()].every(call => call.isAbandoned)) {
       const error = new PosthornError('closed', 'the worker has stopped');
       this.#lost(error, false);
       this.#ready.reject(error);
@@ -249,8 +266,12 @@ export class Calls {
   #start(call: OpenCall): void {
     this.#open.set(call.item.id, call);
     this.#size += call.size;
-    if (this.environment.isRealTime) this.#sweeper ??= setInterval(() => this.sweep(), sweepPeriod).unref();
+    this.#startSweeper();
     this.#send(call, call.timeout);
+  }
+
+  #startSweeper(): void {
+    if (this.environment.isRealTime) this.#sweeper ??= setInterval(() => this.sweep(), sweepPeriod).unref();
   }
 
   #abortable(plain: OpenCall, signal: AbortSignal): OpenCall {
@@ -273,6 +294,7 @@ export class Calls {
     try {
       if (needsControls(item)) checkControls(this.#welcome);
       if (call.isDelayed || needsRelease05(item)) checkFeature(this.#welcome, release05);
+      if (needsLive(item)) checkFeature(this.#welcome, live);
       if (Number.isFinite(call.beginBy)) {
         checkFeature(this.#welcome, deadlines);
         item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);
@@ -299,12 +321,16 @@ export class Calls {
       this.#outage = undefined;
       this.#ready?.resolve();
       this.sweep();
+      if (this.#welcome) this.#polls.onWelcome(this.#welcome);
     }
   }
 
   #onReply(reply: Item): void {
     const call = this.#open.get(reply.id);
-    if (!call) return;
+    if (!call) {
+      this.#polls.onReply(reply);
+      return;
+    }
     const isEarly = reply.error === 'timeout' && call.nature === 'idempotent' && this.environment.now() < call.endsAt;
     if ((reply.error === 'unavailable' || isEarly) && !call.isAbandoned) {
       this.#markUnsent(call);
@@ -331,6 +357,7 @@ export class Calls {
       this.#markUnsent(call);
       if (isFinal || call.isAbandoned) this.#abandon(call, error);
     }
+    this.#polls.onLost(error, isFinal);
   }
 
   #markUnsent(call: OpenCall): void {
@@ -351,10 +378,6 @@ export class Calls {
   }
 }
 
-function timeoutOf(duration: Duration): number {
-  return duration === Number.POSITIVE_INFINITY ? duration : timeLimit(duration)!;
-}
-
 function timeoutError({ item, timeout }: OpenCall, cause: string | undefined): PosthornError {
   const text = `no reply from '${item.to ?? item.exchange ?? item.kind ?? item.op}' within ${timeout} ms`;
   return new PosthornError('timeout', cause ? `${text}: ${cause}` : text);
@@ -365,28 +388,4 @@ function droppedError({ item, wasRepeated }: OpenCall): PosthornError {
   return wasRepeated
     ? new PosthornError('timeout', `${text}, but it was sent twice, and the first copy may still be handled`)
     : new PosthornError('dropped', `${text}, so it was dropped and not handled`);
-}
-
-function decodeReply(reply: Item): unknown {
-  if (reply.error !== undefined) throw new PosthornError(reply.error as ErrorCode, String(reply.text));
-  switch (reply.type) {
-    case 'posthorn.done':
-      return undefined;
-    case 'posthorn.error': {
-      const { text, detail } = decodeReason(String(bodyOf(reply)));
-      throw new PosthornError('rejected', text, detail);
-    }
-    case 'posthorn.conflict':
-      throw new PosthornError('conflict', 'the idempotency key was already used for another message');
-    default:
-      return reply.names ?? bodyOf(reply);
-  }
-}
-
-function bodyOf(reply: Item): unknown {
-  try {
-    return fromJson(textAt(reply, reply.body));
-  } catch {
-    throw new PosthornError('invalid', `the reply of the type '${reply.type}' is not JSON`);
-  }
 }

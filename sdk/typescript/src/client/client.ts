@@ -5,17 +5,10 @@ import { checkInteger } from '../arguments.js';
 import { checkNoDelay } from '../delay.js';
 import { realEnvironment } from '../environment.js';
 import { PosthornError } from '../errors.js';
+import { addressOf, stub } from '../handles.js';
 import type { Stored } from '../json.js';
-import {
-  type Arguments,
-  addressOf,
-  type Kind,
-  type MessageOf,
-  type PublishOptions,
-  type ReplyOf,
-  type Sender,
-  stub,
-} from '../kind.js';
+import type { Arguments, Caller, Kind, PublishOptions, Sender } from '../kind.js';
+import type { Output } from '../output.js';
 import { ownKind } from '../own-kind.js';
 import type { Strictness } from '../strict.js';
 import { clientStrictness } from '../warnings.js';
@@ -36,19 +29,16 @@ import {
 import { Jobs } from './jobs.js';
 import { Limits } from './limits.js';
 import { countActors, type ListFilter, type ListOptions, type ListPage, type ListRow, listActors } from './lists.js';
+import { OutputReader, type ReadOptions } from './output-reader.js';
 import { Requests } from './requests.js';
 import { Run, type StartedRun } from './run.js';
 import { Schedules } from './schedules.js';
 import { type PagingOptions, type RunCount, type RunFilter, type RunPage, splitFilter, withIds } from './search.js';
 import { requestStart, type Start, type StartOptions } from './starts.js';
+import { Tokens } from './tokens.js';
+import { Watch, type Watcher } from './watch.js';
 
 export type { ClientOptions };
-
-type Caller<Messages, Options> = {
-  readonly [K in keyof Messages]: (
-    ...args: Arguments<MessageOf<Messages[K]>, [options?: Options]>
-  ) => Promise<ReplyOf<Messages[K]>>;
-};
 
 export type FindOptions<Index = string> = WaitOptions &
   ({ index: Index; value: string } | { index?: never; value?: never }) & {
@@ -66,6 +56,7 @@ export class Client {
   /** Cancels, terminates, retries or signals all runs that match a search. */
   readonly jobs: Jobs;
   readonly schedules: Schedules;
+  readonly tokens: Tokens;
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
@@ -81,6 +72,7 @@ export class Client {
     this.limits = new Limits(this.#requests);
     this.jobs = new Jobs(this.#requests, this.calls);
     this.schedules = new Schedules(this.#requests, environment.uuid);
+    this.tokens = new Tokens(this.#requests);
   }
 
   /** Sends a message, and resolves with the reply once its turn is durable: `call(stock, 'lamp').add({ count: 5 })`. */
@@ -95,11 +87,23 @@ export class Client {
   query<Q>(kind: Kind<unknown, Q>, id: string): Caller<Q, WaitOptions> {
     const to = addressOf(kind, id);
     return stub((type, message, options) => {
-      const own = ownKind(kind);
-      if (own instanceof ActorKind && !own.queries.has(type))
-        throw new TypeError(`the kind '${kind.name}' has no query '${type}'`);
+      checkQuery(kind, type);
       return this.#requests.request(this.#requests.encode(to, type, message), 'query', options);
     });
+  }
+
+  /** Follows the result of a query: `for await (const left of client.watch(stock, 'lamp').left())`. */
+  watch<Q>(kind: Kind<unknown, Q>, id: string): Watcher<Q> {
+    const to = addressOf(kind, id);
+    return stub((type, message, options) => {
+      checkQuery(kind, type);
+      return new Watch(this.#requests.poller(), this.#requests.encode(to, type, message), options);
+    });
+  }
+
+  /** Follows an output of an actor or a run. It needs no worker. */
+  read<T>(kind: Kind, id: string, output: Output<T, unknown>, options?: ReadOptions): OutputReader<Stored<T>> {
+    return new OutputReader(this.#requests.poller(), addressOf(kind, id), output, options);
   }
 
   /** Sends a message, and resolves when it is durable: `send(stock, 'lamp').add({ count: 5 })`. */
@@ -253,6 +257,12 @@ export class Client {
     const reply = requestStart<{ started: boolean }>(this.#requests, start, options);
     return reply.then(({ started }) => Object.assign(this.run(start.workflow, start.id), { started }));
   }
+}
+
+function checkQuery(kind: Kind, type: string): void {
+  const own = ownKind(kind);
+  if (own instanceof ActorKind && !own.queries.has(type))
+    throw new TypeError(`the kind '${kind.name}' has no query '${type}'`);
 }
 
 function natureOf(given: Kind, type: string): Nature {

@@ -1,7 +1,7 @@
 import { checkNoOthers } from '../arguments.js';
 import { timeLimit } from '../duration.js';
 import { PosthornError } from '../errors.js';
-import { fromJson } from '../json.js';
+import { fromJson } from '../json-text.js';
 import type { Arguments } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Workflow } from '../workflows/workflow-types.js';

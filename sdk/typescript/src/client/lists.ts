@@ -1,4 +1,4 @@
-import { sortKeyOf } from '../actors/lists.js';
+import { sortKeyOf } from '../actors/sort-key.js';
 import { checkInteger, checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
 import type { WaitOptions } from './calls.js';
@@ -41,7 +41,11 @@ export interface ListPage<Row = ListRow> {
   omitted: number;
 }
 
-export async function listActors(requests: Requests, kind: Kind, options: ListOptions): Promise<ListPage> {
+export async function listActors(
+  requests: Pick<Requests, 'control'>,
+  kind: Kind,
+  options: ListOptions,
+): Promise<ListPage> {
   const { filter, others } = splitFilter(kind, options);
   const { descending, count, after, ...wait } = others;
   if (count !== undefined) checkInteger(count, "'count'");
@@ -50,7 +54,11 @@ export async function listActors(requests: Requests, kind: Kind, options: ListOp
   return { rows: page.rows, next: page.next, isRebuilding: page.is_rebuilding, omitted: page.omitted };
 }
 
-export async function countActors(requests: Requests, kind: Kind, options: ListFilter & WaitOptions): Promise<number> {
+export async function countActors(
+  requests: Pick<Requests, 'control'>,
+  kind: Kind,
+  options: ListFilter & WaitOptions,
+): Promise<number> {
   const { filter, others } = splitFilter(kind, options);
   return (await requests.control<{ count: number }>('actors.count', filter, 'query', others)).count;
 }

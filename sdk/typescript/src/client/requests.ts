@@ -1,13 +1,14 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { delayOf } from '../delay.js';
 import { PosthornError, Rejection } from '../errors.js';
-import { fromJson, portableJson } from '../json.js';
+import { portableJson } from '../json.js';
+import { fromJson, missingJson } from '../json-text.js';
 import { type Outgoing, outgoing, type PublishOptions, publication } from '../kind.js';
-import { missingJson } from '../missing-message.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
 import type { Strictness } from '../strict.js';
 import type { CallOptions, Calls, Deadline, Nature, RequestOptions, SendOptions, WaitOptions } from './calls.js';
+import type { Poller } from './polling.js';
 
 const advice = {
   turn: 'inside a turn, a client can only query: use turn.send, turn.ask or turn.publish',
@@ -92,6 +93,12 @@ export class Requests {
     check(options, nature === 'query');
     const item = { t: 'call', do: 'control', op, body: 0, b: [portableJson(args, 'the arguments')] };
     return this.calls.make(item, nature, options) as Promise<T>;
+  }
+
+  /** Returns what a watch or a read polls with. Throws inside a handler or workflow code. */
+  poller(): Poller {
+    check({});
+    return this.calls;
   }
 
   find(fields: object, options: WaitOptions): Promise<string[]> {

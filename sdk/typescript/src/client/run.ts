@@ -6,6 +6,7 @@ import type { Update } from '../workflows/update.js';
 import type { CallOptions, Nature, SendOptions, WaitOptions } from './calls.js';
 import { exportHistory } from './history-export.js';
 import { type Requests, refuseInvalid } from './requests.js';
+import { type Watch, type WatchOptions, watchProgress } from './watch.js';
 
 export type RunState = 'running' | 'compensating' | 'completed' | 'failed' | 'cancelled' | 'terminated';
 
@@ -60,6 +61,8 @@ export interface RunDescription {
   late_successes: StepDescription[];
   queued_signals: number;
   unread_signals: Shown[];
+  /** The names of the kind's outputs. It is missing if there are none. */
+  outputs?: string[];
 }
 
 /** A step that a reset removes from the history. */
@@ -179,6 +182,11 @@ export class Run<Result = unknown, Progress = unknown> {
   /** Returns the value of the last `w.report`, if there was one. */
   async progress(options?: WaitOptions): Promise<Progress | undefined> {
     return (await this.#request<Progress | null>('progress', {}, 'query', options)) ?? undefined;
+  }
+
+  /** Follows the value of the last `w.report`. The loop ends with the run, however that ends. */
+  watchProgress(options?: WatchOptions): Watch<Progress | undefined> {
+    return watchProgress(this.#requests.poller(), this.name, options);
   }
 
   #request<T>(type: string, message: object, nature: Nature, options: CallOptions | undefined): Promise<T> {

@@ -1,4 +1,4 @@
-import { addressOf } from '../kind.js';
+import { addressOf } from '../handles.js';
 import { ownKind } from '../own-kind.js';
 import { checkReuse, type IdReuse } from '../workflows/id-reuse.js';
 import type { Signal } from '../workflows/signal.js';

@@ -1,4 +1,5 @@
 import { Calls, type ClientOptions, type Deadline, type Nature, type WaitOptions } from '../client/calls.js';
+import type { Repetition } from '../client/repeated-calls.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { handled, PosthornError } from '../errors.js';
 import type { Log } from '../log.js';
@@ -18,6 +19,12 @@ export interface TakenMessage<Body = unknown> {
 export class CallTransport extends PipeTransport {
   repeatCalls = () => {};
 
+  /** Without a call token, the connection is that of the test itself. */
+  constructor(network: Network, token?: string) {
+    super(network);
+    if (token !== undefined) this.hello.token = token;
+  }
+
   protected override receive(item: Item): void {
     super.receive(item.headers ? asResult(item) : item);
     if (item.error === 'unavailable') this.network.simulation.clock.after(retryDelay, this.repeatCalls);
@@ -32,6 +39,8 @@ export class TestCalls extends Calls {
     private readonly network: Network,
     readonly pipe: CallTransport,
     { timeout = '60s', hooks, log }: ClientOptions & { log?: Log },
+    /** The user of all requests, sends and watches, as the protocol writes it. */
+    private readonly user?: string,
   ) {
     super(pipe, { timeout, hooks, log }, network.environment);
     this.#timeout = timeout;
@@ -40,6 +49,7 @@ export class TestCalls extends Calls {
 
   override make(item: Item, nature: Nature, options: WaitOptions, deadline?: Deadline): Promise<unknown> {
     const { simulation } = this.network;
+    if (this.user && (item.do === 'request' || item.do === 'send')) item.user = this.user;
     const timeout = options.timeout ?? this.#timeout;
     const limit = timeout === Number.POSITIVE_INFINITY ? timeout : Math.max(milliseconds(timeout), 1);
     const cancel = simulation.clock.after(limit, this.pipe.repeatCalls);
@@ -48,13 +58,19 @@ export class TestCalls extends Calls {
     return handled(reply.catch(error => this.#explain(error)));
   }
 
+  override poll(item: Item, repetition: Repetition): Promise<Item> {
+    const user = item.do === 'watch' ? this.user : undefined;
+    const reply = this.network.simulation.wait(super.poll({ ...item, user }, repetition));
+    return reply.catch(error => this.#explain(error));
+  }
+
   override get pollTimeout(): number {
     return this.network.simulation.limits.waitMax;
   }
 
-  override pause(time: number): Promise<void> {
+  override pause(time: number, signal?: AbortSignal): Promise<void> {
     const { simulation } = this.network;
-    return simulation.wait(simulation.clock.sleep(time), true);
+    return simulation.wait(simulation.clock.sleep(time, signal), true);
   }
 
   async #explain(error: unknown): Promise<never> {

@@ -1,12 +1,15 @@
 import { clearedField } from '../actors/state-format.js';
-import { checkInteger, checkNoOthers } from '../arguments.js';
+import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
 import { type ActorLine, describeFailures, type ImportOptions, type ImportReport } from '../client/actor-import.js';
-import { Client } from '../client/client.js';
+import { Client, type ClientOptions } from '../client/client.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { handled, PosthornError } from '../errors.js';
+import { addressOf } from '../handles.js';
 import type { LineSource } from '../json-lines.js';
-import { addressOf, type Kind } from '../kind.js';
+import type { Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
+import type { Strictness } from '../strict.js';
+import type { User } from '../user.js';
 import { clientStrictness } from '../warnings.js';
 import type { WorkerOptions } from '../worker/worker.js';
 import { type Fault, Network, type Problem } from './network.js';
@@ -41,6 +44,11 @@ export interface FaultOptions {
   downFor?: Duration;
 }
 
+/** By default, it is the holder of a call token that `guest` has issued. */
+export interface TestUser extends Partial<User> {
+  subject: string;
+}
+
 export interface DeployOptions {
   /** Default: a new name. */
   release?: string;
@@ -58,6 +66,10 @@ export class TestNode extends Client {
   readonly #simulation: Simulation;
   readonly #workers: Set<TestWorker>;
   readonly #draining = new Set<TestWorker>();
+  /** The clients of `as` and `connect`. */
+  readonly #otherCalls: TestCalls[] = [];
+  readonly #clientOptions: ClientOptions;
+  readonly #strictness: Strictness;
   #deployment: Deployment;
   #lastName = 0;
 
@@ -66,10 +78,11 @@ export class TestNode extends Client {
     const own = clientStrictness(options);
     // As after `serve`, the client's warnings are problems of a worker.
     const warn = (kind: string, text: string) => ([...workers].at(-1) ?? own).warn(kind, text);
-    super(new TestCalls(network, new CallTransport(network), { ...options, timeout }), {}, undefined, {
-      strict: own.strict,
-      warn,
-    });
+    const clientOptions = { ...options, timeout };
+    const strictness = { strict: own.strict, warn };
+    super(new TestCalls(network, new CallTransport(network), clientOptions), {}, undefined, strictness);
+    this.#clientOptions = clientOptions;
+    this.#strictness = strictness;
     this.#workers = workers;
     this.#network = network;
     this.#simulation = network.simulation;
@@ -84,6 +97,22 @@ export class TestNode extends Client {
   /** How often the node has crashed at the point of a `failAt`. */
   get faultPointsReached(): number {
     return this.#network.faultPointsReached;
+  }
+
+  /** Returns a client whose calls have this user. A string is the name of a local user. No permission is checked. */
+  as(user: string | TestUser): Client {
+    if (typeof user === 'string') return this.as({ subject: user, via: 'local' });
+    const { subject, via = 'token', issuer = via === 'token' ? 'guest' : undefined, claims, ...others } = user;
+    checkString(subject, "'subject'");
+    checkNoOthers(others, 'a user');
+    return this.#addClient(undefined, via === 'local' ? subject : JSON.stringify({ subject, via, issuer, claims }));
+  }
+
+  /** Returns a client that logs in with a token of `tokens.create`. The node checks the token's rules. */
+  async connect({ token }: { token: string }): Promise<Client> {
+    const client = this.#addClient(checkString(token, "'token'"));
+    await this.waitFor(client.ready());
+    return client;
   }
 
   /** Lets time pass. What falls due meanwhile happens in order. */
@@ -118,7 +147,7 @@ export class TestNode extends Client {
 
   /** Cuts a node off from the rest of its cluster. Its workers stay with it. */
   isolate(options: Required<FaultOptions>): Promise<void> {
-    this.calls.pipe.leave(options.node);
+    for (const { pipe } of [this.calls, ...this.#otherCalls]) pipe.leave(options.node);
     return this.#inject('isolate', options);
   }
 
@@ -239,7 +268,13 @@ export class TestNode extends Client {
       worker.kill();
       worker.lose('the test node is closed');
     }
-    await Promise.all([closed, super.close()]);
+    await Promise.all([closed, super.close(), ...this.#otherCalls.map(calls => calls.close())]);
+  }
+
+  #addClient(token: string | undefined, user?: string): Client {
+    const calls = new TestCalls(this.#network, new CallTransport(this.#network, token), this.#clientOptions, user);
+    this.#otherCalls.push(calls);
+    return new Client(calls, {}, undefined, this.#strictness);
   }
 
   #inspect<T>(fields: object): Promise<T> {

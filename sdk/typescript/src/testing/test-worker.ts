@@ -56,7 +56,7 @@ export class TestWorker extends PipeTransport {
     const task = this.#tasks.get(item.grant);
     if (!task) return;
     if (item.t === 'read') task.reads.add(item.id);
-    else task.reads.clear();
+    else if (item.t !== 'progress') task.reads.clear();
     task.hasEnded = item.t === 'end' || item.end === true;
     if (task.hasEnded) this.#tasks.delete(item.grant);
   }

@@ -5,6 +5,8 @@ const controls = 'workflow-controls';
 export const deadlines = 'deadlines';
 /** It covers delays, detached children, the delay of `retry`, lists, and the operations on stored states. */
 export const release05 = 'release-0.5';
+/** It covers users, call tokens, watches and outputs. */
+export const live = 'live';
 
 /** The features of the protocol that this package names in its `hello`. */
 export const features = [controls, 'activities', 'wait-reasons'];
@@ -30,6 +32,10 @@ export function needsRelease05(call: Item): boolean {
   return call.do === 'control' && (call.op as string).startsWith('actors.');
 }
 
+export function needsLive(call: Item): boolean {
+  return call.op === 'tokens.create' || call.user !== undefined;
+}
+
 export function checkFeature(welcome: Welcome, feature: string): void {
   if (welcome.features?.includes(feature)) return;
   throw new PosthornError('refused', lackOf(feature));
@@ -37,4 +43,9 @@ export function checkFeature(welcome: Welcome, feature: string): void {
 
 export function lackOf(feature: string): string {
   return `the node lacks the feature '${feature}': upgrade posthornd`;
+}
+
+/** Only its text tells a refused login from a refused service or a missing permission. */
+export function isRefusedLogin(error: PosthornError): boolean {
+  return error.message.startsWith('the login was refused');
 }

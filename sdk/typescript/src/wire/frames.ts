@@ -1,6 +1,6 @@
 // A frame is a 32-bit length, a JSON array of items, and then their bodies.
 
-import { wellFormed } from '../json.js';
+import { wellFormed } from '../json-text.js';
 import type { Body, Item } from './items.js';
 
 const lengthSize = 4;

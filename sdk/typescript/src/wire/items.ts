@@ -48,6 +48,7 @@ export interface MessageFields {
   routingKey?: string;
   headers?: Record<string, unknown>;
   traceparent?: string;
+  user?: string;
 }
 
 export function bytesAt(item: Item, index: unknown): Uint8Array | undefined {

@@ -6,6 +6,7 @@ import { PosthornError } from '../errors.js';
 import { type Log, logToStderr } from '../log.js';
 import { addressOptions } from './addresses.js';
 import { Connection } from './connection.js';
+import { isRefusedLogin } from './features.js';
 import type { Item } from './items.js';
 import { type ConnectionOptions, firstAttemptOf, hasTokenSource, loginOf, tlsOf, urlsOf } from './settings.js';
 import { TokenRenewal } from './token-renewal.js';
@@ -13,8 +14,6 @@ import type { Receiver, Transport } from './transport.js';
 
 const retryMin = 25;
 const retryMax = 2000;
-/** Only this text tells a refused login from a refused service or a missing permission. */
-const refusedLogin = 'the login was refused';
 
 /** Keeps a WebSocket to one of the nodes, and moves to the next when it ends. */
 export class SocketTransport implements Transport {
@@ -109,7 +108,7 @@ export class SocketTransport implements Transport {
     const error = await this.#connection.ended;
     renewal?.close();
     // The source has had a valid token before, so its next one may be valid again.
-    const isStaleToken = renewal && this.hasLoggedIn && error.message.startsWith(refusedLogin);
+    const isStaleToken = renewal && this.hasLoggedIn && isRefusedLogin(error);
     return isStaleToken ? new PosthornError('unavailable', error.message) : error;
   }
 

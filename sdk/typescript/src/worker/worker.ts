@@ -5,7 +5,7 @@ import { checkInteger, checkNoOthers } from '../arguments.js';
 import type { Isolate } from '../async-context.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { realEnvironment } from '../environment.js';
-import type { PosthornError } from '../errors.js';
+import { PosthornError } from '../errors.js';
 import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
@@ -13,7 +13,7 @@ import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
 import { isStrict } from '../strict.js';
 import { Warnings } from '../warnings.js';
-import { explainRefusal, features } from '../wire/features.js';
+import { explainRefusal, features, lackOf, live } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
@@ -166,6 +166,12 @@ export class Worker {
   }
 
   #onWelcome({ bodyMax, debug, features: known }: Welcome): void {
+    // An older node ignores the outputs of a manifest.
+    if (this.service.hasOutputs && !known?.includes(live)) {
+      this.#lost(new PosthornError('refused', `the service has outputs, but ${lackOf(live)}`), true);
+      void this.transport.close();
+      return;
+    }
     this.#hangPolicy.isWatched = !debug;
     // A grant counts only on its own connection, so a task that outlives it sends nothing.
     const host: TaskHost = {

@@ -2,12 +2,14 @@ import { encodeReason } from '../error-details.js';
 import { failureOf } from '../errors.js';
 import { resultJson } from '../json.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
+import { type User, userOf } from '../user.js';
 import { reasonSizeMax } from '../worker/task.js';
 import type { Execution } from './execution.js';
+import type { Entry } from './history.js';
 import type { UpdateRequest } from './update.js';
 
-/** Returns the request that has ended the update step `step`. */
-export function requestOf(execution: Execution, name: string, step: number, input?: unknown): UpdateRequest {
+/** Returns the request of the event that has ended an update step. */
+export function requestOf(execution: Execution, name: string, { step, user }: Entry, input?: unknown): UpdateRequest {
   let isAnswered = false;
   const answer = (outcome: { body?: string; reason?: string }) => {
     if (isAnswered) execution.stop(withLine(`its code answers the update '${name}' twice`, lineOfCaller()));
@@ -16,6 +18,7 @@ export function requestOf(execution: Execution, name: string, step: number, inpu
   };
   return {
     input,
+    user: userOf(user),
     reply: value => answer({ body: resultJson(value, 'the reply') }),
     refuse: (reason, detail) =>
       answer({ reason: encodeReason(String(reason || 'the update was refused'), detail).slice(0, reasonSizeMax) }),
@@ -23,12 +26,15 @@ export function requestOf(execution: Execution, name: string, step: number, inpu
 }
 
 /** Answers one update after the other. Rejects if the handler has a bug. */
-export async function answerAll(next: () => Promise<UpdateRequest>, handle: (input: never) => unknown): Promise<never> {
+export async function answerAll(
+  next: () => Promise<UpdateRequest>,
+  handle: (input: never, user: User | undefined) => unknown,
+): Promise<never> {
   for (;;) {
     const request = await next();
     try {
       // A synchronous handler is answered before any code that it has woken can end the run.
-      const reply = handle(request.input as never);
+      const reply = handle(request.input as never, request.user);
       request.reply(typeof (reply as Promise<unknown> | undefined)?.then === 'function' ? await reply : reply);
     } catch (error) {
       const failure = failureOf(error);

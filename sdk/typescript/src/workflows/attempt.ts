@@ -1,7 +1,9 @@
 // One attempt of a step's function or of an activity.
 
 import type { HookInfo } from '../hooks.js';
-import { fromJson, resultJson, toJson } from '../json.js';
+import { resultJson, toJson } from '../json.js';
+import { fromJson } from '../json-text.js';
+import type { DeclaredOutputs } from '../output.js';
 import { withLine } from '../source-lines.js';
 import { checkSize, textAt } from '../wire/items.js';
 import { resultOfError } from '../worker/failures.js';
@@ -9,6 +11,7 @@ import type { ResultFields, Task } from '../worker/task.js';
 import type { UndoContext } from './context.js';
 import { afterEventLoop, betweenDeliveries } from './deliveries.js';
 import { Heartbeats } from './heartbeats.js';
+import { OutputWriter } from './output-writer.js';
 
 /** Names a function in reports. A step's function is a new closure in each run, so finding its own line is too slow. */
 export interface Origin {
@@ -17,10 +20,12 @@ export interface Origin {
   readonly definedAt: string | undefined;
   /** What follows if only a strict service refuses the result. By default, the call fails. */
   readonly onRefusal?: 'fail' | 'stop' | 'store';
+  /** The outputs of a step's workflow. */
+  readonly outputs?: DeclaredOutputs;
 }
 
 /**
- * Runs the function, and sends its heartbeats. Returns its result for the node, or `undefined` if it has not started.
+ * Runs the function, and sends its heartbeats and writes. Returns its result for the node, or `undefined` if it has not started.
  * Throws what the function throws.
  */
 export async function runAttempt(
@@ -56,20 +61,31 @@ async function attempt(
     await new Promise<void>(afterEventLoop);
   }
   const heartbeats = new Heartbeats(task);
+  let writer: OutputWriter | undefined;
   let seesAbort = false;
+  let hasEnded = false;
+  const write: UndoContext['write'] = (output, value) => {
+    writer ??= new OutputWriter(task, origin.outputs, origin.definedAt);
+    if (hasEnded) writer.close();
+    return writer.write(output, value);
+  };
   let value: unknown;
   try {
     value = await code(
-      contextOf(task, heartbeats, () => {
+      contextOf(task, heartbeats, write, () => {
         seesAbort = true;
       }),
     );
+    if (writer) await writer.finish();
   } finally {
+    hasEnded = true;
     heartbeats.close();
+    writer?.close();
   }
   const result = resultOf(task, origin, value);
   // A function that can see its abort may have returned early because of it.
-  if (!(seesAbort && task.isAborted)) task.host.keepResult(task, result);
+  // The node retracts the values of a lost attempt, so one that has written must run again.
+  if (!(seesAbort && task.isAborted) && !writer) task.host.keepResult(task, result);
   return result;
 }
 
@@ -110,7 +126,12 @@ function lenientJson(task: Task, value: unknown): string | undefined {
 }
 
 /** Calls `onSeesAbort` when the function takes the signal, or when a heartbeat throws because of an abort. */
-function contextOf(task: Task, heartbeats: Heartbeats, onSeesAbort: () => void): UndoContext {
+function contextOf(
+  task: Task,
+  heartbeats: Heartbeats,
+  write: UndoContext['write'],
+  onSeesAbort: () => void,
+): UndoContext {
   const { item } = task;
   return {
     key: item.key as string,
@@ -121,6 +142,7 @@ function contextOf(task: Task, heartbeats: Heartbeats, onSeesAbort: () => void):
       heartbeats.add(progress);
     },
     progress: fromJson(textAt(item, item.progress)),
+    write,
     stepKey: item.stepKey as string,
     result: fromJson(textAt(item, item.stepResult)),
     get signal() {

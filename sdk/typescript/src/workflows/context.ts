@@ -2,11 +2,13 @@ import type { DelayOptions } from '../delay.js';
 import type { Duration, Instant } from '../duration.js';
 import type { Stored } from '../json.js';
 import type { Arguments, Kind, MessageOf, Outgoing, PublishOptions, ReplyOf, Sender } from '../kind.js';
+import type { Output } from '../output.js';
+import type { User } from '../user.js';
 import type { Activity } from './activity-types.js';
 import type { Attributes } from './attributes.js';
 import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
-import type { Step } from './step.js';
+import type { SignalStep, Step } from './step.js';
 import type { Update, UpdateRequest } from './update.js';
 import type { Workflow } from './workflow-types.js';
 
@@ -48,6 +50,11 @@ export interface StepContext {
   readonly heartbeat: (progress?: unknown) => void;
   /** The last progress that earlier attempts have stored. */
   readonly progress: unknown;
+  /**
+   * Appends a value to an output of the run. The values of an attempt are retracted unless it succeeds.
+   * It waits only while more than 256 KiB are not yet durable, and rejects once `signal` has aborted.
+   */
+  readonly write: <T>(output: Output<unknown, T>, value: NoInfer<T>) => Promise<void>;
   readonly traceparent: string | undefined;
 }
 
@@ -99,6 +106,8 @@ export interface WorkflowContext<Progress = unknown> {
   readonly id: string;
   /** The run's name, `kind/id`. */
   readonly self: string;
+  /** The user that has started the run through an SDK or HTTP. It stays after `continueAsNew`. */
+  readonly user: User | undefined;
   /** It is true while the code repeats what it has done before. Use it only for logs and metrics. */
   readonly isReplaying: boolean;
 
@@ -147,9 +156,9 @@ export interface WorkflowContext<Progress = unknown> {
   ): Step<Stored<R>>;
 
   /** Waits for the next such signal. Signals that came earlier are kept in order. */
-  signal<T>(signal: Signal<T, unknown>): Step<T>;
+  signal<T>(signal: Signal<T, unknown>): SignalStep<T>;
   /** Waits for the next such signal, and returns `undefined` if none comes in time. */
-  signal<T>(signal: Signal<T, unknown>, options: Deadline): Step<T | undefined>;
+  signal<T>(signal: Signal<T, unknown>, options: Deadline): SignalStep<T | undefined>;
 
   /**
    * Calls the handler for each such signal in order, also for those that came earlier. The handler cannot wait.
@@ -160,7 +169,7 @@ export interface WorkflowContext<Progress = unknown> {
    */
   onSignal<T, R>(
     signal: Signal<T, unknown>,
-    handler: (value: T) => R extends PromiseLike<unknown> ? never : R,
+    handler: (value: T, user: User | undefined) => R extends PromiseLike<unknown> ? never : R,
   ): () => void;
 
   /**
@@ -184,7 +193,10 @@ export interface WorkflowContext<Progress = unknown> {
    * @example
    * w.onUpdate(add, item => items.push(item));
    */
-  onUpdate<T, R>(update: Update<T, R, unknown>, handler: (input: T) => NoInfer<R | PromiseLike<R>>): void;
+  onUpdate<T, R>(
+    update: Update<T, R, unknown>,
+    handler: (input: T, user: User | undefined) => NoInfer<R | PromiseLike<R>>,
+  ): void;
 
   /** Waits durably, without holding a worker. */
   sleep(duration: Duration): Step<void>;
@@ -212,6 +224,9 @@ export interface WorkflowContext<Progress = unknown> {
 
   /** Publishes JSON to an exchange once. */
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void;
+
+  /** Appends a value to one of the workflow's `outputs` once, and does not wait. Each call counts as a step. */
+  write<T>(output: Output<unknown, T>, value: NoInfer<T>): void;
 
   /** Registers a message that is sent if the run fails or is cancelled. Compensations run in reverse order. */
   onFailure<M>(kind: Kind<M>, id: string): Sender<M>;

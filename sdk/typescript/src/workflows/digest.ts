@@ -1,7 +1,7 @@
 // The digests by which a replay compares what each step was given. Histories store them, so they must never change.
 
 import { inspect } from 'node:util';
-import { missingJson } from '../missing-message.js';
+import { missingJson } from '../json-text.js';
 import type { StepSpec } from './history.js';
 
 const revisionMax = 65_535;
@@ -12,7 +12,7 @@ const [quote, backslash, comma, openBrace, closeBrace, openBracket, closeBracket
 export function digestOf({ kind, body, routingKey, reason }: StepSpec): number | undefined {
   // The words of a refusal may change, for example with the library of a schema.
   if (kind === 'answer') return hashJson(reason === undefined ? (body ?? '') : 'refused');
-  if (body === undefined || kind === 'run' || kind === 'version') return undefined;
+  if (body === undefined || kind === 'run' || kind === 'version' || kind === 'write') return undefined;
   const json = body === missingJson ? '{}' : body;
   return hashJson(routingKey === undefined ? json : JSON.stringify(routingKey) + json);
 }

@@ -1,6 +1,7 @@
 import type { Isolate } from '../async-context.js';
 import { failureOf, reasonOf } from '../errors.js';
 import { resultJson } from '../json.js';
+import type { DeclaredOutputs } from '../output.js';
 import type { Schema } from '../schema.js';
 import { currentScope } from '../scope.js';
 import {
@@ -32,6 +33,7 @@ export interface Program {
   /** The schema of the input. */
   readonly schema: Schema | undefined;
   readonly revisions: ReadonlyMap<string, number>;
+  readonly outputs: DeclaredOutputs;
   run(execution: Execution, begun: Entry): Promise<unknown>;
 }
 

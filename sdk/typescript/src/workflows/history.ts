@@ -34,6 +34,8 @@ export interface Entry extends Partial<StepSpec> {
   note?: string;
   end?: string;
   rejected?: boolean;
+  /** The starter of the run, or the sender of a signal or an update. */
+  user?: string;
 }
 
 export function entryOf(item: Item, fields: unknown): Entry {

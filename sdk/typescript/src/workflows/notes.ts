@@ -2,8 +2,8 @@
 
 import { checkDigits } from '../actors/messages.js';
 import { Rejection } from '../errors.js';
-import { fromJson } from '../json.js';
-import { isMissing, missingJson, missingValue, type Reader, standsForMissing } from '../missing-message.js';
+import { fromJson, missingJson } from '../json-text.js';
+import { isMissing, missingValue, type Reader, standsForMissing } from '../missing-message.js';
 import { lackingFields, type Schema, trySchema, validateNow } from '../schema.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
 import type { Execution } from './execution.js';

@@ -1,7 +1,7 @@
 import { type Entry, type StepSpec, stepInWords } from './history.js';
 
 const waitingKinds = new Set<unknown>(['ask', 'call', 'child', 'function', 'sleep', 'signal', 'update', 'on_cancel']);
-const effectKinds = new Set<unknown>(['ask', 'call', 'child', 'function', 'send', 'publish']);
+const effectKinds = new Set<unknown>(['ask', 'call', 'child', 'function', 'send', 'publish', 'write']);
 
 /** Lets a replay pass the entries that its code lacks: retired guards, and the steps that a newer release has added. */
 export class PassedSteps {

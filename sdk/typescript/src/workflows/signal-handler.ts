@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import { lineOfCaller, lineOfFunction, withLine } from '../source-lines.js';
+import type { User } from '../user.js';
 import type { Execution } from './execution.js';
 import type { Wait } from './wait.js';
 
@@ -8,7 +9,7 @@ export function handleAll(
   execution: Execution,
   name: string,
   next: () => Wait<never>,
-  handler: (value: never) => unknown,
+  handler: (value: never, user: User | undefined) => unknown,
 ): () => void {
   const stopAtWait = () => {
     const text = `the handler of the signal '${name}' is asynchronous: store the signal in a variable, and use \`w.condition\``;
@@ -32,7 +33,7 @@ export function handleAll(
     step.then(onSignal).catch(error => execution.onException(error));
   };
   const onSignal = (value: never) => {
-    if (typeof (handler(value) as PromiseLike<unknown> | undefined)?.then === 'function') stopAtWait();
+    if (typeof (handler(value, step.user) as PromiseLike<unknown> | undefined)?.then === 'function') stopAtWait();
     else if (!isRemoved) listen();
   };
   listen();

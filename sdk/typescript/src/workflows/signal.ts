@@ -29,5 +29,5 @@ export function signal<Value = Record<string, never>, Input = Value>(
   }
   // If two signals share a name, neither schema describes it for all workflows.
   definedSignals.set(name, definedSignals.has(name) ? { name } : { name, schema });
-  return { name, schema };
+  return { kind: 'signal', name, schema };
 }

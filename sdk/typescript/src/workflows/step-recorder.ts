@@ -1,19 +1,14 @@
 import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
 import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
-import { fromJson, portableJson, resultJson } from '../json.js';
-import {
-  addressOf,
-  type Kind,
-  type Outgoing,
-  outgoing,
-  type PublishOptions,
-  publication,
-  sender,
-  stub,
-} from '../kind.js';
+import { addressOf, stub } from '../handles.js';
+import { portableJson, resultJson } from '../json.js';
+import { fromJson } from '../json-text.js';
+import { type Kind, type Outgoing, outgoing, type PublishOptions, publication, sender } from '../kind.js';
+import type { Output } from '../output.js';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
+import { type User, userOf } from '../user.js';
 import { answerAll } from './answers.js';
 import { type Attributes, checkAttributes } from './attributes.js';
 import { CleanUp } from './clean-up.js';
@@ -60,6 +55,10 @@ export class StepRecorder implements WorkflowContext {
 
   get self(): string {
     return this.#execution.name;
+  }
+
+  get user(): User | undefined {
+    return userOf(this.#execution.history[0]!.user);
   }
 
   get isReplaying(): boolean {
@@ -120,12 +119,12 @@ export class StepRecorder implements WorkflowContext {
     return this.#receive('update', update, options);
   }
 
-  onUpdate(update: Update, handler: (input: never) => unknown): void {
+  onUpdate(update: Update, handler: (input: never, user: User | undefined) => unknown): void {
     checkFunction(handler, '`w.onUpdate`');
     answerAll(() => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
   }
 
-  onSignal(signal: Signal, handler: (value: never) => unknown): () => void {
+  onSignal(signal: Signal, handler: (value: never, user: User | undefined) => unknown): () => void {
     checkFunction(handler, '`w.onSignal`');
     return handleAll(this.#execution, signal.name, () => this.#receive('signal', signal, undefined, true), handler);
   }
@@ -170,6 +169,11 @@ export class StepRecorder implements WorkflowContext {
     checkNoDelay(options, 'a publish');
     const { type, body } = publication(exchange, routingKey, message, options?.type);
     this.#execution.start({ kind: 'publish', name: exchange, routingKey, type: type ?? 'message', body });
+  }
+
+  write(output: Output, value: unknown): void {
+    const body = this.#execution.program.outputs.encode(output, value);
+    this.#execution.start({ kind: 'write', name: output.name, body });
   }
 
   onFailure<S>(target: Kind | string, what: string | UserFunction, detail?: unknown, options?: unknown): S {

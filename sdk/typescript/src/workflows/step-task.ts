@@ -30,7 +30,8 @@ export async function attemptStep(
   const [execution, code] = fresh?.beginAttempt() ?? found;
   if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
   execution.hasRunFunction = true;
-  const origin = { what: `step ${step}`, definedAt: program.definedAt, onRefusal: onRefusalOf(execution, step) };
+  const { definedAt, outputs } = program;
+  const origin = { what: `step ${step}`, definedAt, outputs, onRefusal: onRefusalOf(execution, step) };
   const name = task.host.hooks ? execution.nameOf(step) : '';
   let result: ResultFields | undefined;
   execution.attemptCount++;

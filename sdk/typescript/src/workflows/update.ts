@@ -2,6 +2,7 @@ import { checkString } from '../arguments.js';
 import { sharedByCopies } from '../copies.js';
 import type { ErrorDetail } from '../error-details.js';
 import type { Schema } from '../schema.js';
+import type { User } from '../user.js';
 
 /** A request to a run. Its sender gives an `Input`, and the workflow gets a `Value` and answers with a `Reply`. */
 export interface Update<Value = unknown, Reply = unknown, Input = Value> {
@@ -17,6 +18,8 @@ export interface Update<Value = unknown, Reply = unknown, Input = Value> {
 /** An update that the code has taken. Its caller waits for the answer, which may follow further steps. */
 export interface UpdateRequest<Value = unknown, Reply = unknown> {
   readonly input: Value;
+  /** The caller. An update from a run has none. */
+  readonly user: User | undefined;
   reply(value: Reply): void;
   /** Fails the caller's request with `rejected`. The run goes on. */
   refuse(reason: string, detail?: ErrorDetail): void;

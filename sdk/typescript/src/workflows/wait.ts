@@ -1,8 +1,9 @@
 import { decodeReason } from '../error-details.js';
 import { handled, StepError } from '../errors.js';
-import { fromJson } from '../json.js';
+import { fromJson } from '../json-text.js';
 import type { Schema } from '../schema.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
+import { type User, userOf } from '../user.js';
 import { requestOf } from './answers.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
@@ -32,6 +33,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   #endedAt: { time: number; index: number; stepCount: number } | undefined;
   #error: StepError | undefined;
   #isAwaited = false;
+  #user: string | undefined;
   /** The open calls of `any` that contain this step. */
   #races: Race[] = [];
 
@@ -85,6 +87,10 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
 
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  get user(): User | undefined {
+    return userOf(this.#user);
   }
 
   get promise(): Promise<unknown> {
@@ -176,11 +182,12 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
         schema: this.schema,
       }).read();
       if (reading?.error) {
-        if (kind === 'update') requestOf(execution, name, event.step).refuse(reading.error.message);
+        if (kind === 'update') requestOf(execution, name, event).refuse(reading.error.message);
         else if (!execution.expected) execution.logLines.push(`skipped a signal '${name}': ${reading.error.message}`);
         this.#start();
       } else if (reading) {
-        this.#succeed(kind === 'update' ? requestOf(execution, name, event.step, reading.value) : reading.value);
+        this.#user = event.user;
+        this.#succeed(kind === 'update' ? requestOf(execution, name, event, reading.value) : reading.value);
       }
     } catch (error) {
       execution.stopAtException(error);

@@ -3,6 +3,7 @@ import { type Definition, definition } from '../definition.js';
 import { milliseconds } from '../duration.js';
 import { Rejection } from '../errors.js';
 import { kindOptions } from '../kind.js';
+import { DeclaredOutputs } from '../output.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
@@ -25,6 +26,7 @@ export class WorkflowKind implements Program {
   readonly reuse: IdReuse;
   readonly timeout: number;
   readonly revisions: ReadonlyMap<string, number>;
+  readonly outputs: DeclaredOutputs;
   readonly #options: object;
   readonly #listed: Partial<Accepted>;
   #fixed: Accepted | undefined;
@@ -34,13 +36,14 @@ export class WorkflowKind implements Program {
     options: WorkflowOptions & { input?: Schema },
     readonly code: (w: WorkflowContext, input: unknown) => Promise<unknown>,
   ) {
-    const { input, signals, updates, reuse, retention, revisions, ...common } = options;
+    const { input, signals, updates, outputs, reuse, retention, revisions, ...common } = options;
     checkString(name, 'the name of a kind');
     this[definition] = ['workflow', options, code];
     this.schema = input;
     this.reuse = checkReuse(reuse) ?? 'refuse';
     this.timeout = milliseconds(common.timeout ?? '30s') || Number.POSITIVE_INFINITY;
     this.revisions = checkRevisions(revisions);
+    this.outputs = new DeclaredOutputs(name, outputs);
     this.#listed = { signals, updates };
     this.#options = { ...kindOptions(name, common), retention: milliseconds(retention), reuse: this.reuse };
     definedKinds.set(name, type => (type === 'start' ? input : undefined));
@@ -60,6 +63,7 @@ export class WorkflowKind implements Program {
       messages: { start: { schema: jsonSchemaOf(this.schema) } },
       signals: declare(this.#accepted.signals),
       updates: declare(this.#accepted.updates),
+      outputs: this.outputs.manifest(),
       options: this.#options,
     };
   }

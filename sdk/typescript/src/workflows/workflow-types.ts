@@ -1,5 +1,6 @@
 import type { Duration } from '../duration.js';
 import type { Kind, KindOptions } from '../kind.js';
+import type { Output } from '../output.js';
 import type { IdReuse } from './id-reuse.js';
 import type { Signal } from './signal.js';
 import type { Update } from './update.js';
@@ -13,6 +14,8 @@ export interface WorkflowOptions extends KindOptions {
   signals?: readonly Signal[];
   /** The updates that the runs accept. Default: all that the program has defined. */
   updates?: readonly Update[];
+  /** The logs to which the runs, their steps and their activities may append. */
+  outputs?: readonly Output[];
   /** Applies to a start whose id already has a run. Default: `refuse`. */
   reuse?: IdReuse;
   /** An ended run is then forgotten, and its id can start a new one. Default: 7 days. */
