@@ -44,6 +44,8 @@ private:
 
   result<void> use(node_connection& node, boost::json::object hello) override {
     hello["features"] = boost::json::array{"workflow-controls", "wait-reasons"};
+    const auto* const token = hello.if_contains("token");
+    has_call_token_ = token != nullptr && token->as_string().starts_with("pht_");
     node.greet({std::move(hello)});
     while (!must_stop()) {
       const auto received = node.send_and_receive(/*is_busy=*/false);
@@ -70,6 +72,7 @@ private:
     const auto output = [outbox = node.outbox](const item& call) { outbox->add(call); };
     link_.change([&](auto now) {
       link_.was_welcomed_ = true;
+      link_.calls_.set_call_token(has_call_token_);
       link_.calls_.on_welcome(welcome, output, now);
     });
   }
@@ -81,6 +84,7 @@ private:
   }
 
   call_link& link_;
+  bool has_call_token_ = false;
 };
 
 result<std::shared_ptr<call_link>> call_link::connect(const client_settings& settings) {
@@ -115,8 +119,19 @@ call_link::call_link(const client_settings& settings)
              .spread = settings.spread},
       calls_{settings, random_key_prefix()} {}
 
-void call_link::add(client_call next) {
-  change([&](auto now) { calls_.add(std::move(next), now); });
+std::int64_t call_link::add(client_call next) {
+  std::int64_t id = 0;
+  change([&](auto now) { id = calls_.add(std::move(next), now); });
+  return id;
+}
+
+void call_link::cancel(std::int64_t id) {
+  change([&](auto) { calls_.cancel(id); });
+}
+
+std::string call_link::why_waiting(std::int64_t id) {
+  const std::lock_guard guard{mutex_};
+  return calls_.why_waiting(id);
 }
 
 std::string call_link::new_key() {

@@ -22,7 +22,10 @@ public:
   call_link(const call_link&) = delete;
   call_link& operator=(const call_link&) = delete;
 
-  void add(client_call next);
+  // These three are those of `client_calls`.
+  std::int64_t add(client_call next);
+  void cancel(std::int64_t id);
+  [[nodiscard]] std::string why_waiting(std::int64_t id);
   // Returns an idempotency key that no other call has.
   [[nodiscard]] std::string new_key();
   // Ends the open calls, and waits for both threads.

@@ -1,5 +1,6 @@
 #include "client/client_calls.hpp"
 
+#include "base/backoff.hpp"
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -21,6 +22,11 @@ std::string receiver_of_call(const item& call) {
       given.text_or("to", given.text_or("exchange", given.text_or("kind", given.text_or("op")))));
 }
 
+bool is_long_poll(const item& call) {
+  const auto verb = fields{call}.text("do");
+  return verb == "watch" || verb == "read";
+}
+
 // A frame would change a text that is not UTF-8.
 result<void> check_call_texts(const item& call) {
   constexpr std::size_t name_size_max = 255;
@@ -40,6 +46,7 @@ std::optional<error> failure_in_reply(const item& reply, const item& call) {
   if (const auto code = given.text_or("error"); !code.empty()) {
     const std::string text{given.text_or("text", code)};
     if (code == "timeout") return error{errc::unreachable, text, error_detail::timeout};
+    if (code == "overloaded") return overloaded(text);
     if (code == "conflict") return error{errc::refused, text, error_detail::conflict};
     if (code == "not_found") return error{errc::refused, text, error_detail::not_found};
     return error{errc::refused, text, code == "forbidden" ? error_detail::forbidden : error_detail::none};
@@ -78,10 +85,13 @@ client_calls::client_calls(const client_settings& settings, std::string key_pref
       is_from_worker_{settings.from_worker},
       keys_{std::move(key_prefix)} {}
 
-void client_calls::add(client_call next, clock::time_point now) {
+std::int64_t client_calls::add(client_call next, clock::time_point now) {
   if (!next.within) next.within = within_;
   const auto size = next.message.bodies.empty() ? 0 : next.message.bodies.front().size();
-  if (const auto admitted = admit(next, size); !admitted) return complete(next, admitted.error());
+  if (const auto admitted = admit(next, size); !admitted) {
+    complete(next, admitted.error());
+    return 0;
+  }
   auto& head = next.message.head;
   if (next.repeating == client_call::repetition::needs_key && !head.contains("key"))
     keys_.mark(next.message, next.within->value() != time_span::longest);
@@ -92,6 +102,20 @@ void client_calls::add(client_call next, clock::time_point now) {
   const auto call = open_.emplace_hint(open_.end(), last_id_, open_call{std::move(next), now, size});
   sweep_at_ = std::min(sweep_at_, call->second.ends_at());
   send(call, now);
+  return last_id_;
+}
+
+void client_calls::cancel(std::int64_t id) {
+  const auto call = open_.find(id);
+  if (call == open_.end()) return;
+  if (call->second.is_sent) output_(item{boost::json::object{{"t", "cancel"}, {"id", id}}});
+  call->second.asked.done = nullptr;
+  finish(call, item{});
+}
+
+std::string client_calls::why_waiting(std::int64_t id) const {
+  const auto call = open_.find(id);
+  return outage_.empty() && call != open_.end() ? call->second.last_failure : outage_;
 }
 
 result<void> client_calls::admit(const client_call& next, std::size_t size) const {
@@ -119,9 +143,17 @@ void client_calls::send(call_map::iterator call, clock::time_point now) {
   const bool needs_controls = given.text("do") == "control" ||
                               given.text_or("type") == requests::start_type ||
                               given.text_or("type") == requests::reset_type;
+  const bool needs_live = is_long_poll(asked.message) || given.text_or("op") == "tokens.create";
   if ((needs_controls && !has_controls_) || (asked.deadline && !has_deadlines_) ||
-      (given.has("delay") && !has_delays_)) {
+      (given.has("delay") && !has_delays_) || (needs_live && !has_live_)) {
     const auto why = refused("the node is too old for this call: upgrade posthornd");
+    return finish(call, open.was_repeated ? failure_of_repetition(why) : why);
+  }
+  // The node closes a connection whose frame exceeds 256 KiB. The rest is for the head of the call.
+  constexpr std::size_t holder_size_max = std::size_t{252} << 10;
+  if (has_call_token_ && open.size > holder_size_max) {
+    const auto why = refused("the message has " + std::to_string(open.size) +
+                             " bytes, and the limit with a call token is " + std::to_string(holder_size_max));
     return finish(call, open.was_repeated ? failure_of_repetition(why) : why);
   }
   const auto passed = std::chrono::floor<std::chrono::milliseconds>(now - open.added_at);
@@ -145,6 +177,7 @@ void client_calls::on_welcome(const fields& welcome, std::function<void(const it
   has_controls_ = has_feature(welcome, "workflow-controls");
   has_deadlines_ = has_feature(welcome, "deadlines");
   has_delays_ = has_feature(welcome, release_0_5_feature);
+  has_live_ = has_feature(welcome, "live");
   output_ = std::move(output);
   sweep(now);
   outage_.clear();
@@ -165,8 +198,13 @@ void client_calls::on_reply(call_map::iterator call, item reply, clock::time_poi
   auto& open = call->second;
   const bool is_harmless = open.asked.repeating == client_call::repetition::is_harmless;
   const auto code = fields{reply}.text_or("error");
-  if (open.asked.done && (code == "unavailable" || (code == "timeout" && is_harmless))) {
-    if (code == "unavailable") open.last_failure = fields{reply}.text_or("text");
+  const bool needs_pause = code == "overloaded" && is_long_poll(open.asked.message);
+  if (needs_pause) {
+    open.pause = next_backoff(open.pause, 250ms, 5000ms);
+    open.repeat_at = now + open.pause;
+  }
+  if (open.asked.done && (code == "unavailable" || (code == "timeout" && is_harmless) || needs_pause)) {
+    if (code != "timeout") open.last_failure = fields{reply}.text_or("text");
     mark_unsent(open);
     sweep_at_ = std::min(sweep_at_, now + call_sweep_period);
     return;
@@ -206,7 +244,11 @@ void client_calls::sweep(clock::time_point now) {
     if (now < open.ends_at()) {
       // Calls that end one after another share a sweep.
       sweep_at_ = std::min(sweep_at_, std::max(open.ends_at(), now + call_sweep_period));
-      if (!open.is_sent) send(call, now);
+      if (now < open.repeat_at) {
+        sweep_at_ = std::min(sweep_at_, open.repeat_at);
+      } else if (!open.is_sent) {
+        send(call, now);
+      }
       continue;
     }
     const auto& cause = outage_.empty() ? open.last_failure : outage_;

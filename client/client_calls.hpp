@@ -2,6 +2,7 @@
 //
 //   unsent --send--> sent --reply--> ended
 //   sent --lost connection, or `unavailable`--> unsent
+//   sent --`overloaded`, if it is a watch or a read--> unsent
 //
 // A call that has timed out counts against the limits while it is `sent`, because a buffer may still contain it.
 //
@@ -38,7 +39,12 @@ public:
 
   client_calls(const client_settings& settings, std::string key_prefix);
 
-  void add(client_call next, clock::time_point now);
+  // Returns the id of the call, or 0 if it has failed at once.
+  std::int64_t add(client_call next, clock::time_point now);
+  // Ends a watch or a read without its completion. It is not an error if the call has ended.
+  void cancel(std::int64_t id);
+  // Says whether the next connection has logged in with a call token, which limits the size of a message.
+  void set_call_token(bool has_one) noexcept { has_call_token_ = has_one; }
   // `output` sends an item over the new connection.
   void on_welcome(const fields& welcome, std::function<void(const item&)> output, clock::time_point now);
   // Throws `invalid_item`, and then leaves the call open.
@@ -55,6 +61,8 @@ public:
   [[nodiscard]] const std::optional<error>& why_closed() const noexcept { return closed_by_; }
   // The reason why calls wait, or an empty string.
   [[nodiscard]] const std::string& outage() const noexcept { return outage_; }
+  // The same for one call.
+  [[nodiscard]] std::string why_waiting(std::int64_t id) const;
 
 private:
   struct open_call {
@@ -63,6 +71,9 @@ private:
     std::size_t size = 0;
     bool is_sent = false, was_repeated = false;
     std::string last_failure{};
+    // An overloaded watch or read is repeated at this time, after this pause.
+    clock::time_point repeat_at{};
+    std::chrono::milliseconds pause{0};
 
     [[nodiscard]] clock::time_point ends_at() const { return added_at + asked.within->value(); }
   };
@@ -85,7 +96,8 @@ private:
   std::vector<ended_call> ended_;
   clock::time_point sweep_at_ = clock::time_point::max();
   std::function<void(const item&)> output_;  // null without a connection
-  bool has_controls_ = false, has_deadlines_ = false, has_delays_ = false;
+  bool has_controls_ = false, has_deadlines_ = false, has_delays_ = false, has_live_ = false;
+  bool has_call_token_ = false;
   std::string outage_ = "no node has answered yet";
   std::optional<error> closed_by_;
 };

@@ -13,8 +13,8 @@ struct client_settings {
   std::string url{};
   std::string user{};      // default: the user in the URL, or POSTHORN_USER
   std::string password{};  // default: the password in the URL, POSTHORN_PASSWORD or POSTHORN_PASSWORD_FILE
-  // Returns an OAuth 2 token for each connection, and before the token expires. It may block, but must return. It
-  // must not use the client. Default: POSTHORN_TOKEN or POSTHORN_TOKEN_FILE.
+  // Returns a call token or an OAuth 2 token for each connection, and before an OAuth 2 token expires. It may block, but
+  // must return. It must not use the client. Default: POSTHORN_TOKEN or POSTHORN_TOKEN_FILE.
   std::function<std::string()> token{};
   light_tls tls{};     // default: POSTHORN_CA, POSTHORN_CERTIFICATE and POSTHORN_KEY
   std::string name{};  // the node lists the process under it; default: POSTHORN_PROCESS, or host and pid

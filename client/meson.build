@@ -12,5 +12,6 @@ client = static_library('client', 'amqp_link.cpp', 'saved_stream.cpp', 'state_ch
 worker_client = static_library('worker_client',
   'worker_login.cpp', 'worker_loop.cpp', 'worker_outbox.cpp', 'worker_socket.cpp', 'worker_threads.cpp', 'worker_token.cpp',
   'worker_main.cpp', 'node_connection.cpp', 'node_loop.cpp', 'call_keys.cpp', 'client_calls.cpp', 'call_link.cpp',
+  'long_poll.cpp', 'reply_body.cpp',
   include_directories: root_inc, dependencies: [amqp_client_dep, durable_dep], override_options: hot_code)
 client_dep = declare_dependency(link_with: [client, worker_client], include_directories: root_inc, dependencies: [amqp_client_dep, durable_dep])

@@ -3,6 +3,7 @@ posthorn_api = static_library('posthorn_api',
   'slim/activity.cpp', 'slim/workflow_kind.cpp', 'slim/deploy_check.cpp', 'slim/run_calls.cpp', 'slim/run_search.cpp',
   'slim/actor_search.cpp', 'slim/answer.cpp', 'slim/durable.cpp', 'slim/node.cpp', 'slim/service.cpp', 'slim/turn.cpp',
   'slim/call_limits.cpp', 'slim/schedules.cpp', 'slim/client.cpp', 'slim/list_position.cpp', 'slim/stored_states.cpp',
+  'slim/output_events.cpp', 'slim/tokens.cpp', 'slim/watches.cpp',
   include_directories: root_inc, dependencies: [management_dep, capnp_dep, capnp_json_dep, caf_dep, boost_dep],
   override_options: hot_code, cpp_pch: small_pch['broker'])
 # clang 14 cannot compile an inline coroutine, and so a workflow, with this check of UndefinedBehaviorSanitizer.

@@ -13,4 +13,5 @@
 #include "posthorn/slim/node.hpp"
 #include "posthorn/slim/run.hpp"
 #include "posthorn/slim/service.hpp"
+#include "posthorn/slim/tokens.hpp"
 #include "posthorn/slim/workflow_kind.hpp"

@@ -42,6 +42,15 @@ bool activity_call::heartbeat(std::string_view progress) {
   return goes_on();
 }
 
+bool activity_call::write_json(std::string_view output, std::string_view json) {
+  const auto running = running_.lock();
+  // The attempt has ended, or a test has made this object.
+  if (!running) return false;
+  if (running->write(output, json)) return true;
+  running->can_notice_stop = true;
+  return false;
+}
+
 }  // namespace posthorn
 
 namespace posthorn::detail {

@@ -5,6 +5,8 @@
 
 #include "posthorn/standard.hpp"
 
+#include "posthorn/slim/turn.hpp"
+
 #include <cstdint>
 #include <memory>
 #include <stop_token>
@@ -14,7 +16,6 @@
 
 namespace posthorn {
 
-class raw_turn;
 struct running_call;
 
 // Gives an activity or a local step information about its current call.
@@ -44,8 +45,22 @@ public:
   bool heartbeat(std::string_view progress);
   // The last progress that earlier attempts have stored, or an empty string. See docs/services/activities.md.
   [[nodiscard]] const std::string& last_progress() const noexcept { return last_progress_; }
+  // Appends a value to an output of the run that has made this call. `value` is a text, or the `fill` of a struct. The
+  // values are retracted unless this attempt succeeds. It blocks while 256 KiB wait for the node. Returns false if a stop
+  // is requested. Throws `permanent_failure` for an invalid value or output, and if the caller is not a run.
+  template <class Value, class Given>
+  bool write(output_handle<Value> output, Given&& value) {
+    std::string json;
+    try {
+      json = detail::output_json<Value>(value);
+    } catch (const turn_error& why) {
+      throw permanent_failure{why.what()};
+    }
+    return write_json(output.name(), json);
+  }
 
 private:
+  bool write_json(std::string_view output, std::string_view json);
   [[nodiscard]] bool goes_on() const noexcept;
 
   std::string key_;

@@ -6,6 +6,8 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "client/call_link.hpp"
+#include "client/long_poll.hpp"
+#include "client/reply_body.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/export_format.hpp"
 #include "persist/tables/actor_records.hpp"
@@ -73,31 +75,6 @@ workers::item client_item_of(detail::client_request& asked) {
   return out;
 }
 
-std::string client_text_of(std::span<const std::byte> bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
-// Returns a flat message if there is a schema, and otherwise the body as it is.
-result<std::string> read_client_reply(const result<workers::item>& reply, const std::string& from,
-                                      const std::optional<capnp::StructSchema>& schema) try {
-  if (!reply) return reply.error();
-  const workers::fields given{*reply};
-  const auto type = given.text_or("type", requests::done_type);
-  if (!schema) return type == requests::done_type ? "null" : client_text_of(given.body("body"));
-  const auto name = struct_name(*schema);
-  const bool is_flat = type == type_text(schema->getProto().getId());
-  if (type == requests::done_type)
-    return corrupted(in_quotes(from) + " has handled the call, but has not replied with " + name);
-  // The reply of another language or of an AMQP consumer has no struct's name.
-  if (!is_flat && type != name && type != requests::result_type && !type.empty())
-    return corrupted(in_quotes(from) + " has replied with " + in_quotes(readable_type(type)) + ", not with " +
-                     name);
-  return client_text_of(flat_body(*schema, given.body("body"),
-                                  is_flat ? body_format::capnp : body_format::json, unknown_fields::ignore));
-} catch (const std::exception& why) {
-  return corrupted(in_quotes(from) + " has sent an unreadable reply: " + why.what());
-}
-
 result<workers::item> await_harmless_call(workers::call_link& link, workers::item message) {
   const auto promise = std::make_shared<std::promise<result<workers::item>>>();
   auto reply = promise->get_future();
@@ -153,7 +130,7 @@ void detail::client_request::make(workers::call_link& link, completion done) {
             .deadline = options.deadline,
             .done = [done = std::move(done), from = std::string{to},
                      schema = reply](const result<workers::item>& outcome) {
-              done(read_client_reply(outcome, from, schema));
+              done(workers::body_of_reply(outcome, from, schema));
             }});
 }
 
@@ -170,6 +147,29 @@ result<bool> detail::start_by(workers::call_link& link, client_request start) {
   const auto fields = parse_json(*reply).value;
   if (const auto* const started = part(fields, "started").if_bool()) return *started;
   return corrupted(in_quotes(start.to) + " has not replied like a run that starts or gets a signal");
+}
+
+detail::raw_watch detail::watch_by(std::shared_ptr<workers::call_link> link, std::string_view to,
+                                   client_message query, capnp::StructSchema reply,
+                                   const client_options& options) {
+  const auto open = [&]() -> result<std::shared_ptr<workers::long_poll>> {
+    if (!query.json) return query.json.error();
+    if (options.reuse || !options.key.empty() || options.within || options.deadline ||
+        !options.traceparent.empty() || options.delay.value().count() != 0)
+      return refused("only the option 'type' applies to a watch");
+    const auto& type = options.type.empty() ? query.type : options.type;
+    workers::item call{{{"do", "watch"}, {"to", to}, {"type", type}, {"body", 0}}, {std::move(*query.json)}};
+    return std::make_shared<workers::long_poll>(std::move(link), std::move(call));
+  };
+  return {open(), std::string{to}, reply};
+}
+
+detail::raw_output_reader detail::read_by(std::shared_ptr<workers::call_link> link, std::string_view from,
+                                          std::string_view output, std::string_view after) {
+  const auto poll = std::make_shared<workers::long_poll>(
+      std::move(link), workers::item{{{"do", "read"}, {"to", from}, {"output", output}}});
+  if (!after.empty()) poll->continue_after(after);
+  return {poll, std::string{from}};
 }
 
 // --- runs ---------------------------------------------------------------------------------------------------------
@@ -286,8 +286,8 @@ result<std::string> service_client::control(std::string_view operation, std::str
       body.insert(body.rfind('}'), R"(,"key":")" + link_->new_key() + '"');
   }
   workers::item call{{{"do", "control"}, {"op", operation}, {"body", 0}}, {std::move(body)}};
-  return read_client_reply(await_harmless_call(*link_, std::move(call)), std::string{operation},
-                           std::nullopt);
+  return workers::body_of_reply(await_harmless_call(*link_, std::move(call)), std::string{operation},
+                                std::nullopt);
 }
 
 void service_client::close() const { link_->close(); }

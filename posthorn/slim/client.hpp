@@ -24,6 +24,7 @@
 #include "posthorn/slim/run_calls.hpp"
 #include "posthorn/slim/run_search.hpp"
 #include "posthorn/slim/schedules.hpp"
+#include "posthorn/slim/watches.hpp"
 
 #include <future>
 
@@ -121,6 +122,11 @@ struct client_request {
 
 // Returns true if the start has made a new run.
 [[nodiscard]] result<bool> start_by(workers::call_link& link, client_request start);
+[[nodiscard]] raw_watch watch_by(std::shared_ptr<workers::call_link> link, std::string_view to,
+                                 client_message query, capnp::StructSchema reply,
+                                 const client_options& options);
+[[nodiscard]] raw_output_reader read_by(std::shared_ptr<workers::call_link> link, std::string_view from,
+                                        std::string_view output, std::string_view after);
 
 // The handle of a workflow that is given by a plain name.
 template <class Result>
@@ -183,6 +189,18 @@ public:
   // Returns the run's history, as `posthorn workflows export` does. The options apply to each page.
   [[nodiscard]] result<std::string> export_history(const client_options& options = {}) const;
 
+  // Follows the progress that the run reports, until it ends. The kind must have `query<Question, Progress>`.
+  template <class Question, class Progress>
+  [[nodiscard]] query_watch<Progress> watch(const client_options& options = {}) const {
+    return query_watch<Progress>{detail::watch_by(link_, name_, {detail::name_of<Question>()},
+                                                  capnp::Schema::from<Progress>(), options)};
+  }
+  // Follows an output of the run, as `service_client::read` does.
+  template <class Value>
+  [[nodiscard]] output_reader<Value> read(output_handle<Value> output, std::string_view after = "") const {
+    return output_reader<Value>{detail::read_by(link_, name_, output.name(), after)};
+  }
+
 private:
   template <class Handle>
   friend class run_handle;
@@ -238,7 +256,8 @@ private:
 template <class Result = void>
 using named_run = run_handle<detail::any_workflow<Result>>;
 
-// A connection to a cluster. Pass it to `run_search`, `run_jobs`, `schedules`, `call_limits` or `stored_states` for their calls.
+// A connection to a cluster. Pass it to `run_search`, `run_jobs`, `schedules`, `call_limits`, `stored_states` or
+// `token_issuer` for their calls.
 class service_client {
 public:
   // Returns after the first login. Returns `refused` for an invalid setting or login, and `unreachable` if no node
@@ -356,6 +375,32 @@ public:
   template <class Result = void>
   [[nodiscard]] named_run<Result> run(std::string_view name) const {
     return {link_, std::string{name}, false};
+  }
+
+  // Follows the result of a query. The first `next` of the watch sends it. Only the option `type` applies.
+  template <class Question, class Handle, class Fill = detail::no_fields>
+  [[nodiscard]] auto watch(const actor_address<Handle>& of, Fill&& fill = {},
+                           const client_options& options = {}) const {
+    return watch<Question, detail::needed_reply<Handle, Question>>(of.name(), fill, options);
+  }
+  // The same with a plain name.
+  template <class Question, class Reply, class Fill = detail::no_fields>
+  [[nodiscard]] query_watch<Reply> watch(std::string_view of, Fill&& fill = {},
+                                         const client_options& options = {}) const {
+    return query_watch<Reply>{detail::watch_by(link_, of, detail::client_message_of<Question>(fill),
+                                               capnp::Schema::from<Reply>(), options)};
+  }
+  // Follows an output of an actor or a run, after the cursor of an event, or else from its oldest kept value.
+  template <class Handle, class Value>
+  [[nodiscard]] output_reader<Value> read(const actor_address<Handle>& of, output_handle<Value> output,
+                                          std::string_view after = "") const {
+    return read(of.name(), output, after);
+  }
+  // The same with a plain name.
+  template <class Value>
+  [[nodiscard]] output_reader<Value> read(std::string_view of, output_handle<Value> output,
+                                          std::string_view after = "") const {
+    return output_reader<Value>{detail::read_by(link_, of, output.name(), after)};
   }
 
   // Starts a search among the actors of a kind: `find(stock.name()).where("level", "low").page(100)`.

@@ -40,6 +40,10 @@ void add_list(actor_kind& kind, const std::string& name, actor_kind::indexer ent
   kind.indexes[list_mark + name] = std::move(entry_of);
 }
 
+output_rule output_rule_of(const output_options& options, bool is_text) {
+  return {options.keep.value().count(), options.size_max, is_text ? R"({"type":"string"})" : ""};
+}
+
 void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to,
                unknown_fields unknown) {
   decode_json_body(schema, body, to, unknown);

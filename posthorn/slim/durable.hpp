@@ -110,6 +110,7 @@ struct row_type<void, Place> {
 };
 
 void add_list(actor_kind& kind, const std::string& name, actor_kind::indexer entry_of);
+[[nodiscard]] output_rule output_rule_of(const output_options& options, bool is_text);
 
 }  // namespace detail
 
@@ -240,6 +241,13 @@ public:
         }
       });
     });
+    return std::move(*this);
+  }
+  // Gives each actor this output, which `turn.write` appends to and clients follow. A kind has up to 64 outputs.
+  template <class Value>
+  durable&& output(output_handle<Value> handle, const output_options& options = {}) {
+    kind_->outputs[std::string{handle.name()}] =
+        detail::output_rule_of(options, !detail::capnp_struct<Value>);
     return std::move(*this);
   }
   // Forgets an actor, as `turn.forget` does, when it has had no turn for this long and no message waits for it.

@@ -32,6 +32,8 @@ struct parsed_value {
   bool is_kept = false;
 };
 
+[[nodiscard]] std::optional<calling_user> sender_of_step(const workflows::step_outcome& how);
+
 }  // namespace detail
 
 // The result of a step, or the reason why there is none. Reading a missing result throws `workflow_failure`, which
@@ -70,6 +72,8 @@ public:
   }
   // Returns true if the time was up. The receiver may still have handled the request.
   [[nodiscard]] bool timed_out() const noexcept { return raw().end == workflows::step_end::timed_out; }
+  // Returns the user who has sent this signal or update, as `turn::user` does. It is nullopt for other steps.
+  [[nodiscard]] std::optional<calling_user> user() const { return detail::sender_of_step(how_); }
   // The untyped outcome.
   [[nodiscard]] const workflows::step_outcome& raw() const noexcept {
     if (failure_) failure_->mark_read();
@@ -108,6 +112,8 @@ template <class Value, class Number>
 }
 
 [[nodiscard]] workflows::value_ptr plain_value(std::string_view text);
+// Throws `turn_error` if the JSON is too large or too deep for an output.
+[[nodiscard]] workflows::value_ptr written_value(std::string_view json);
 
 // `value` is a number or a text.
 template <class Value>

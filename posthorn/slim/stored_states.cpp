@@ -101,6 +101,22 @@ result<state_report> change_states(const state_link& link, std::string_view oper
                            });
 }
 
+result<forget_report> forget_states(const state_link& link, boost::json::object arguments,
+                                    const forget_options& options) {
+  arguments["allTraces"] = options.all_traces;
+  forget_report out;
+  const auto visited = visit_state_pages(link, "actors.forget", std::move(arguments),
+                                         [&out](const boost::json::value& page, state_report&) {
+                                           out.forgotten += number_at(page, "forgotten");
+                                           out.messages += number_at(page, "messages");
+                                           out.replies += number_at(page, "replies");
+                                           out.dead_letters += number_at(page, "dead_letters");
+                                           return result<void>{};
+                                         });
+  if (!visited) return visited.error();
+  return out;
+}
+
 // Returns a result for each line. Those that were unavailable are sent again.
 result<boost::json::array> send_state_lines(const state_link& link, const std::vector<std::string>& lines,
                                             const state_import_options& options) {
@@ -348,6 +364,15 @@ result<std::string> stored_states::put_json(std::string_view name, std::string_v
   // Otherwise the text could add fields to the line.
   if (!is_valid_json(state, json_nesting_max + 1)) return refused("the state is not JSON");
   return put_state_line({call_, pause_}, name, R"("state":)" + std::string{state}, options);
+}
+
+result<forget_report> stored_states::forget(std::string_view name, const forget_options& options) const {
+  return forget_states({call_, pause_}, {{"name", name}}, options);
+}
+
+result<forget_report> stored_states::forget_prefix(std::string_view prefix,
+                                                   const forget_options& options) const {
+  return forget_states({call_, pause_}, {{"prefix", prefix}}, options);
 }
 
 result<state_report> stored_states::export_lines(std::string_view prefix, const line_writer& write,

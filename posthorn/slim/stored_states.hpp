@@ -1,4 +1,4 @@
-// Lists, reads, edits, exports, imports and migrates the stored states of actors. See docs/services/cpp-state.md.
+// Lists, reads, edits, exports, imports, migrates and erases the stored states of actors. See docs/services/cpp-state.md.
 //
 //   const posthorn::stored_states states{node};
 //   auto page = states.page<Summary>({.kind = "order", .list = "ofCustomer", .value = "anna"});
@@ -107,6 +107,19 @@ struct state_report {
   std::vector<state_failure> failed{};  // The operation has gone on after these.
 };
 
+// These options apply to `forget` and `forget_prefix`.
+struct forget_options {
+  bool all_traces = false;  // This also erases messages, recorded replies, dead letters and a run's children.
+};
+
+// The numbers of what was erased. The last three are 0 without `all_traces`.
+struct forget_report {
+  std::uint64_t forgotten = 0;     // actors and runs
+  std::uint64_t messages = 0;      // messages that waited for them
+  std::uint64_t replies = 0;       // replies that were recorded under idempotency keys
+  std::uint64_t dead_letters = 0;  // their dead letters
+};
+
 namespace detail {
 
 using state_calls = std::function<result<std::string>(std::string_view, std::string_view)>;
@@ -185,6 +198,11 @@ public:
   // The same from JSON, also for a kind in another language.
   [[nodiscard]] result<std::string> put_json(std::string_view name, std::string_view state,
                                              const state_put_options& options = {}) const;
+  // Erases the actor or run "kind/id", as `posthorn actors forget` does. It is not an error if it does not exist.
+  [[nodiscard]] result<forget_report> forget(std::string_view name, const forget_options& options = {}) const;
+  // The same for all actors with a prefix. After an error, some of them may be erased.
+  [[nodiscard]] result<forget_report> forget_prefix(std::string_view prefix,
+                                                    const forget_options& options = {}) const;
 
   // Writes a line for each actor. With `state_only`, the lines have no maps and reminders.
   [[nodiscard]] result<state_report> export_lines(std::string_view prefix, const line_writer& write,

@@ -21,6 +21,7 @@
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/durable.hpp"
+#include "posthorn/slim/output_events.hpp"
 #include "posthorn/slim/past_event.hpp"
 #include "posthorn/slim/router.hpp"
 #include "posthorn/slim/run_calls.hpp"

@@ -1,5 +1,7 @@
 #include "posthorn/slim/turn.hpp"
 
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/json_bodies.hpp"
@@ -49,6 +51,11 @@ kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std
 
 std::string encode_json(capnp::StructSchema schema, capnp::MessageBuilder& message) {
   return json_body_of(schema, bytes_of(capnp::messageToFlatArray(message)));
+}
+
+std::string output_json_of_text(std::string_view text) {
+  if (!is_utf8(text)) throw turn_error{"a text in an output must be UTF-8: write whole characters"};
+  return json_text(boost::json::value(text));
 }
 
 void reply_with(raw_turn& turn, std::string type, capnp::StructSchema schema,

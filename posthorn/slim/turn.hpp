@@ -19,7 +19,9 @@
 #include "base/time_span.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "posthorn/slim/handles.hpp"
+#include "posthorn/slim/output.hpp"
 #include "posthorn/slim/retry_policy.hpp"
 
 #include <capnp/common.h>
@@ -204,6 +206,25 @@ auto with_message(Fill&& fill, Use&& use) {
   return use(typed_message{type_of<Message>(), bytes_of(words), body_format::capnp});
 }
 
+// Throws `turn_error` unless the text is UTF-8.
+[[nodiscard]] std::string output_json_of_text(std::string_view text);
+
+// Returns the JSON of an output's value. `given` is a text, or the `fill` of a struct. Throws `turn_error`.
+template <class Value, class Given>
+[[nodiscard]] std::string output_json(Given& given) {
+  if constexpr (capnp_struct<Value>) {
+    local_builder builder;
+    build_root<Value>(builder, given);
+    return encode_json(capnp::Schema::from<Value>(), builder);
+  } else if constexpr (std::is_convertible_v<Given&, std::string_view>) {
+    return output_json_of_text(given);
+  } else {
+    static_assert(std::is_convertible_v<Given&, capnp::Text::Reader>, "a value of this output is a text");
+    const capnp::Text::Reader text = given;
+    return output_json_of_text({text.begin(), text.size()});
+  }
+}
+
 }  // namespace detail
 
 template <class State>
@@ -322,8 +343,8 @@ public:
   void reply_error(std::string_view handle, std::string_view why,
                    const std::optional<error_info>& info = {}) {
     if (!handle.empty())
-      raw_.reply_error(detail::deferred_caller(handle), write_reason(why, info),
-                       raw_turn::reply_way::deferred);
+      raw_.reply_rejection(detail::deferred_caller(handle), write_reason(why, info),
+                           raw_turn::reply_way::deferred);
   }
   // Replies with an existing struct, for example `turn.reply(turn.state())`.
   template <class Struct, class Message = typename detail::schema_of<Struct>::type>
@@ -410,6 +431,13 @@ public:
     return {raw_, name};
   }
 
+  // Appends a value to an output of the kind. Readers get it when the turn is durable. `value` is a text, or the `fill`
+  // of a struct. Throws if the kind has no such output, if a text is not UTF-8, or beyond 256 KiB of JSON.
+  template <class Value, class Given>
+  void write(output_handle<Value> output, Given&& value) {
+    raw_.write_raw(output.name(), detail::output_json<Value>(value));
+  }
+
   // Ends the actor with this turn: its state, reminders, timers, events, maps and index values are erased. The
   // messages of this turn are still sent. Waiting and later messages go to a fresh actor of the same name.
   void forget() { raw_.forget(); }
@@ -423,6 +451,9 @@ public:
   [[nodiscard]] const std::string& self() const noexcept { return raw_.self(); }
   // The part of the name after the '/'.
   [[nodiscard]] std::string_view id() const noexcept { return raw_.id(); }
+  // Returns the user who has sent the message with a client or over HTTP. It is nullopt for the message of an actor, a
+  // timer, the node's own program or a broker protocol. No sender can forge it.
+  [[nodiscard]] std::optional<calling_user> user() const { return raw_.user(); }
   // The time of the turn by the wall clock, in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const noexcept { return raw_.now(); }
   // How often this message has failed before.

@@ -13,6 +13,7 @@
 #include "posthorn/slim/actor_map.hpp"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -37,6 +38,8 @@ public:
   [[nodiscard]] const std::string& self() const noexcept { return raw_.self(); }
   // The part of the name after the '/'.
   [[nodiscard]] std::string_view id() const noexcept { return raw_.id(); }
+  // As `turn::user`. Equal watches of different users share one result unless the query calls this.
+  [[nodiscard]] std::optional<calling_user> user() const { return raw_.user(); }
   // The time by the wall clock, in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const noexcept { return raw_.now(); }
 

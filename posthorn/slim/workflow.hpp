@@ -38,6 +38,15 @@ namespace detail {
 template <class Message>
 inline const bool is_signal = register_type(capnp::Schema::from<Message>(), /*is_signal=*/true);
 
+template <class Handle, class Message>
+auto handle_signal(Handle& handle, const step_result<Message>& signal) {
+  if constexpr (std::is_invocable_v<Handle&, typename Message::Reader>) {
+    return handle(*signal);
+  } else {
+    return handle(*signal, signal.user());
+  }
+}
+
 // Awaiting it gives what `read` makes of the group.
 template <class Read>
 class [[nodiscard]] step_group {
@@ -210,13 +219,17 @@ public:
   }
 
   // Calls `handle(Message::Reader)` for each such signal while the guard lives, also for those that came earlier. The
-  // handler cannot wait. Its exceptions count as those of the workflow.
+  // handler cannot wait. Its exceptions count as those of the workflow. It may take the signal's sender as a second
+  // parameter, `const std::optional<calling_user>&`.
   template <class Message, class Handle>
   signal_guard on_signal(Handle handle, source_line line = source_line::here()) {
-    static_assert(!detail::workflow_awaitable<std::invoke_result_t<Handle&, typename Message::Reader>>,
+    static_assert(!detail::workflow_awaitable<decltype(detail::handle_signal(
+                      handle, std::declval<const step_result<Message>&>()))>,
                   "a signal handler cannot wait: store the signal in a variable, and use w.condition");
-    const auto take = [handle = std::make_shared<Handle>(std::move(handle))](
-                          const workflows::step_outcome& how) { (*handle)(*step_result<Message>{how}); };
+    const auto take = [handle =
+                           std::make_shared<Handle>(std::move(handle))](const workflows::step_outcome& how) {
+      detail::handle_signal(*handle, step_result<Message>{how});
+    };
     return {run_, std::make_shared<workflows::signal_loop>(signal<Message>().raw()->spec, take, line)};
   }
   // Waits until the predicate holds, and gives true. It is evaluated whenever the code waits, and must not use steps.
@@ -297,6 +310,14 @@ public:
                source_line line = source_line::here()) {
     run_.record(
         {kind::publish, std::string{exchange}, detail::value_of<Message>(fill), 0, {}, std::string{key}},
+        line);
+  }
+  // Appends a value to an output of the kind, once, and does not wait. It is a step of the history, so write many values
+  // in a local step or an activity. `value` is a text, or the `fill` of a struct.
+  template <class Value, class Given>
+  void write(output_handle<Value> output, Given&& value, source_line line = source_line::here()) {
+    run_.record(
+        {kind::write, std::string{output.name()}, detail::written_value(detail::output_json<Value>(value))},
         line);
   }
   // Registers a compensation: if the run fails or is cancelled, this message goes to an actor, an activity or a queue.
@@ -382,6 +403,8 @@ public:
   [[nodiscard]] const std::string& self() const noexcept { return run_.name(); }
   // The part of the name after the '/'.
   [[nodiscard]] std::string id() const { return self().substr(self().find('/') + 1); }
+  // Returns the user who has started the run, as `turn::user` does. It stays after a retry, a reset and `continue_as_new`.
+  [[nodiscard]] std::optional<calling_user> user() const { return calling_user::parse(run_.starter()); }
   // Returns when the run started, or when its last event was stored or due. It is the same in each replay.
   [[nodiscard]] std::chrono::sys_time<std::chrono::milliseconds> time() const noexcept {
     return std::chrono::sys_time<std::chrono::milliseconds>{std::chrono::milliseconds{run_.now()}};

@@ -2,6 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/workflow_handlers.hpp"
 
 #include <cstdlib>
@@ -29,6 +30,16 @@ workflows::value_ptr value_from(std::uint64_t type, capnp::MessageBuilder& messa
 workflows::value_ptr plain_value(std::string_view text) {
   const auto bytes = std::as_bytes(std::span{text});
   return std::make_shared<const workflows::value>(workflows::value{0, {bytes.begin(), bytes.end()}});
+}
+
+workflows::value_ptr written_value(std::string_view json) {
+  if (const auto why = problem_of_output_value(json); !why.empty()) throw turn_error{why};
+  return plain_value(json);
+}
+
+std::optional<calling_user> sender_of_step(const workflows::step_outcome& how) {
+  if (how.end != workflows::step_end::done || !how.result) return std::nullopt;
+  return calling_user::parse(workflows::user_in_sender(how.result->sender));
 }
 
 call_options& options_of_call(workflows::step_spec& spec) {
@@ -109,6 +120,7 @@ void add_to(additions& to, const workflow_parts& parts) {
   kind->is_strict = parts.is_strict.value_or(is_strict && *is_strict);
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
+  kind->outputs = parts.outputs;
   kind->activity.threads = parts.steps_at_once;
   if (parts.steps_at_once == 0 || parts.steps_at_once > 1024)
     to.failure = refused("steps_at_once of the workflow '" + parts.name + "' must be between 1 and 1024");

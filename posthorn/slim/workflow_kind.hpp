@@ -39,6 +39,7 @@ struct workflow_parts {
   workflows::revision_map revisions{};
   std::optional<bool> is_strict{};
   unsigned steps_at_once = 32;
+  output_rules outputs{};
 };
 
 void add_to(additions& to, const workflow_parts& parts);
@@ -115,6 +116,13 @@ public:
     (void)type_of<Request>();
     (void)type_of<Reply>();
     parts_.updates.emplace_back(capnp::Schema::from<Request>(), capnp::Schema::from<Reply>());
+    return std::move(*this);
+  }
+  // Gives each run this output. Its code, its local steps and the activities that it calls may write to it.
+  template <class Value>
+  workflow_kind&& output(output_handle<Value> handle, const output_options& options = {}) {
+    parts_.outputs[std::string{handle.name()}] =
+        detail::output_rule_of(options, !detail::capnp_struct<Value>);
     return std::move(*this);
   }
   // Decides what a start does if its name is that of an earlier run. Default: it joins that run.

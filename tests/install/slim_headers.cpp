@@ -80,6 +80,11 @@ void use_client() {
   const auto client = posthorn::service_client::connect().value();
   (void)client.call<note>(notes["1"], fill, {.key = "key"});
   (void)client.start<note, note>("run/1", fill).value().result();
+  constexpr posthorn::output_handle<note> log{"log"};
+  (void)client.watch<note>(notes["1"], fill).next(second);
+  (void)client.read(notes["1"], log).next(second);
+  (void)posthorn::token_issuer{client}.create(
+      {.subject = "anna", .allow = {posthorn::allow_rule::actor(notes["1"]).handlers<note>().outputs(log)}});
   (void)posthorn::schedules{client}.list();
   const posthorn::stored_states states{client};
   (void)states.page<note>({.kind = "kind", .list = "all", .from = 1});
