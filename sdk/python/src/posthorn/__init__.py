@@ -26,6 +26,10 @@ from ._client.actor_import import BadLine as BadLine
 from ._client.actor_import import ImportOptions as ImportOptions
 from ._client.actor_import import ImportReport as ImportReport
 from ._client.async_client import AsyncClient as AsyncClient
+from ._client.call_tokens import CallToken as CallToken
+from ._client.call_tokens import TokenRule as TokenRule
+from ._client.call_tokens import allow as allow
+from ._client.call_tokens import allow_list as allow_list
 from ._client.client import Client as Client
 from ._client.jobs import Job as Job
 from ._client.jobs import JobPage as JobPage
@@ -40,6 +44,12 @@ from ._client.lists import ActorPage as ActorPage
 from ._client.lists import ActorRow as ActorRow
 from ._client.options import CallOptions as CallOptions
 from ._client.options import ClientOptions as ClientOptions
+from ._client.output_reader import AsyncOutputReader as AsyncOutputReader
+from ._client.output_reader import OutputEvent as OutputEvent
+from ._client.output_reader import OutputReader as OutputReader
+from ._client.output_reader import OutputReset as OutputReset
+from ._client.output_reader import OutputRetract as OutputRetract
+from ._client.output_reader import OutputValue as OutputValue
 from ._client.run import AsyncRun as AsyncRun
 from ._client.run import Run as Run
 from ._client.run_description import RecordedValue as RecordedValue
@@ -57,6 +67,8 @@ from ._client.search import RunPage as RunPage
 from ._client.search import RunSummary as RunSummary
 from ._client.stored_actors import StoredActor as StoredActor
 from ._client.stored_actors import SweepReport as SweepReport
+from ._client.watch import AsyncWatch as AsyncWatch
+from ._client.watch import Watch as Watch
 from ._codec import JsonName as JsonName
 from ._codec.pydantic_bytes import Bytes as Bytes
 from ._duration import Duration as Duration
@@ -65,8 +77,10 @@ from ._hooks import HookInfo as HookInfo
 from ._kind import Message as Message
 from ._kind import message as message
 from ._kind import named as named
+from ._output import Output as Output
 from ._serve import Worker as Worker
 from ._serve import serve as serve
+from ._user import User as User
 from ._wire.settings import ConnectionOptions as ConnectionOptions
 from ._worker.options import WorkerOptions as WorkerOptions
 from ._workflows.activity import Activity as Activity
@@ -81,6 +95,7 @@ from ._workflows.messages import Update as Update
 from ._workflows.options import AttemptOptions as AttemptOptions
 from ._workflows.options import IdReuse as IdReuse
 from ._workflows.options import StepOptions as StepOptions
+from ._workflows.receiving import SignalStep as SignalStep
 from ._workflows.receiving import UpdateRequest as UpdateRequest
 from ._workflows.run_logger import ReplayFilter as ReplayFilter
 from ._workflows.step import Step as Step

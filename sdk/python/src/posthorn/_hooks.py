@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, TypeAlias
 
+from ._user import User
+
 HookType: TypeAlias = Literal["turn", "query", "workflow", "step", "activity", "call"]
 
 _logger = logging.getLogger("posthorn.hooks")
@@ -33,6 +35,7 @@ class HookInfo:
     traceparent: str | None = None
     _body: bytes | None = field(default=None, repr=False)
     _is_replay: Callable[[], bool] = field(default=bool, repr=False)
+    _user: Callable[[], User | None] | None = field(default=None, repr=False)
 
     @cached_property
     def message(self) -> Any:
@@ -46,6 +49,11 @@ class HookInfo:
     def is_replay(self) -> bool:
         """In a `workflow`, this is the current value of `w.is_replaying`. It is false in any other work."""
         return self._is_replay()
+
+    @property
+    def user(self) -> User | None:
+        """The caller of a `turn` or a `query`, or the starter of a `workflow`. It is `None` in any other work."""
+        return self._user() if self._user else None
 
 
 Hook: TypeAlias = Callable[[HookInfo], AbstractContextManager[object]]

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVa
 from ._arguments import check_options, check_string
 from ._codec import ANY, BY_NAME, Codec, Signature
 from ._duration import Duration, milliseconds
+from ._output import Output
 
 if TYPE_CHECKING:
     from ._worker.task import Task, TaskHost
@@ -30,6 +31,7 @@ class KindOptions(TypedDict, total=False):
         max_length: The most messages that may wait for one actor. Default: no limit.
         shard_by: A character. The part of the id before it chooses the shard. Default: the whole id does.
         dead_letter_exchange: The exchange for dead letters. By default, they go to the queue `KIND.dead`.
+        outputs: The outputs that the kind's code writes. Default: none.
     """
 
     timeout: Duration
@@ -37,6 +39,7 @@ class KindOptions(TypedDict, total=False):
     max_length: int
     shard_by: str
     dead_letter_exchange: str
+    outputs: Sequence[Output[Any]]
 
 
 def manifest_options(name: str, options: Mapping[str, Any], known: type) -> dict[str, Any]:

@@ -168,7 +168,7 @@ class NotFoundError(PosthornError):
 
 
 class OverloadedError(PosthornError):
-    """Too many calls are open, so this one was not sent."""
+    """Too many calls are open, or the holder of a call token is above its limits. The call was not made."""
 
     code = "overloaded"
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from .._arguments import check_string
 from .._kind import Handler, Kind, name_of
+from .._output import Outputs
 from .._wire.items import Item
 from .._worker.task import Task
 from .actor_task import ActorTask
@@ -49,7 +50,8 @@ class ActorKind(Kind):
         self.replies: dict[str, Method] = {}
         self.indexes: dict[str, Callable[[Any], object]] = {}
         self._subscriptions: list[Item] = []
-        self._options = options
+        self._options = {**options}
+        self.outputs = Outputs(name, self._options.pop("outputs", ()))
         if "__posthorn_kind__" in vars(cls):
             raise TypeError(f"{cls.__name__} already defines a kind: decorate a subclass for '{name}'")
         for attribute, member in members_of(cls).items():
@@ -75,6 +77,7 @@ class ActorKind(Kind):
             "maps": list(self.maps),
             "subscriptions": self._subscriptions,
             "options": self._options,
+            **self.outputs.manifest(),
         }
 
     async def run(self, task: Task) -> None:

@@ -44,6 +44,7 @@ class ActorTask:
         self._decimal_context = task.host.environment.decimal_context()
         self._at = 0
         self._is_over = False
+        self._query: Recorder | None = None
 
     async def run(self) -> None:
         task = self._task
@@ -93,7 +94,7 @@ class ActorTask:
         turn = self._open(method)
         try:
             state, call = self._prepare(method)
-            if info := self._hook_info(method):
+            if info := self._hook_info(method, turn):
                 with Hooked(self._task.host.settings.hooks, info):
                     result = call()
             else:
@@ -109,7 +110,7 @@ class ActorTask:
         turn = self._open(method)
         try:
             state, call = self._prepare(method)
-            outcome = self._success(method, turn, state, await self._task.call(call, self._hook_info(method)))
+            outcome = self._success(method, turn, state, await self._task.call(call, self._hook_info(method, turn)))
         except Exception as error:
             outcome = self._failure(error, method)
         finally:
@@ -147,6 +148,8 @@ class ActorTask:
 
     def _open(self, method: Method) -> Recorder:
         turn = Recorder(self._kind, self._task, self._at, method)
+        if method.role == "query":
+            self._query = turn
         running.set(turn)
         decimal.setcontext(self._decimal_context.copy())
         return turn
@@ -157,7 +160,7 @@ class ActorTask:
         state = self._kind.state.parse(self._state, self._version)
         return state, partial(method.function, state, *args, **kwargs)
 
-    def _hook_info(self, method: Method) -> HookInfo | None:
+    def _hook_info(self, method: Method, turn: Recorder) -> HookInfo | None:
         if not self._task.host.settings.hooks:
             return None
         item, message = self._task.item, self._messages[self._at]
@@ -168,6 +171,7 @@ class ActorTask:
             message.get("attempts", 0),
             message.get("traceparent"),
             body_at(item, message.get("body")),
+            _user=turn.read_user,
         )
 
     def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
@@ -217,11 +221,12 @@ class ActorTask:
         task = self._task
         if task.is_aborted:
             return
+        marks = {"readsUser": True} if self._query and self._query.has_read_user else None
         try:
-            task.result(fields, end)
+            task.result(fields | marks if marks else fields, end)
         except TooLargeError as error:
             # A thread may already run the next turn, which builds on this one.
-            task.result(self._report(fields["at"], error, None), False)
+            task.result(self._report(fields["at"], error, None) | (marks or {}), False)
             task.abort("an earlier turn has failed")
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._scope import running
 from .._strict import Strictness
+from .._user import User, parse_user
 from .._wire.items import Bodies, Item, without_none
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
@@ -35,6 +36,7 @@ class Recorder:
     # Few turns need these.
     copies: MapCopies | None = None
     work: ForgottenWork | None = None
+    has_read_user = False
 
     def __init__(self, kind: ActorKind, task: Task, at: int, method: Method) -> None:
         self.kind = kind
@@ -58,6 +60,11 @@ class Recorder:
     @property
     def traceparent(self) -> str | None:
         return self.message.get("traceparent")
+
+    def read_user(self) -> User | None:
+        """Watches share the result of a query among users, unless it has called this."""
+        self.has_read_user = True
+        return parse_user(self.message.get("user"))
 
     @property
     def strictness(self) -> Strictness:

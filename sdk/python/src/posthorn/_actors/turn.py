@@ -11,7 +11,9 @@ from .._arguments import check_integer, check_string
 from .._codec import ANY
 from .._duration import Duration, date_of, datetime_of, delay_of, milliseconds, time_limit
 from .._kind import Message, message_json, publication
+from .._output import Output
 from .._reasons import encode_reason
+from .._user import User
 from .._wire.items import RELEASE_0_5, body_at, lacks_feature
 from .._workflows.activity import Activity
 from .._workflows.messages import Signal
@@ -101,6 +103,11 @@ class Turn(TurnSender):
         return str(self._item["actor"])
 
     @property
+    def user(self) -> User | None:
+        """The caller, if the message came from a client of an SDK or over HTTP. The turn's sends do not inherit it."""
+        return self._recorder.read_user()
+
+    @property
     def now(self) -> datetime:
         """The node's time at the start of this turn, in UTC."""
         return datetime_of(self._recorder.task.now(self._recorder.started_at))
@@ -160,6 +167,10 @@ class Turn(TurnSender):
     def publish(self, exchange: str, routing_key: str, message: object, *, type: str | None = None) -> None:
         """Publishes JSON to an exchange, for consumers in any protocol."""
         self._recorder.record("publish", message_json(message), **publication(exchange, routing_key, type))
+
+    def write(self, output: Output[T], value: T, /) -> None:
+        """Appends a value of up to 256 KiB to an output of this actor. Readers get it when the turn is committed."""
+        self._recorder.record("write", self._recorder.kind.outputs.encode(output, value), output=output.name)
 
     def defer(self) -> str:
         """Lets the caller wait for `reply` in a later turn, and returns its address.
@@ -237,7 +248,7 @@ class Turn(TurnSender):
         self._recorder.record("unstash")
 
     def forget(self) -> None:
-        """Erases the actor's state, maps and reminders. This turn's reply and messages are still sent."""
+        """Erases the actor's state, maps, outputs and reminders. This turn's reply and messages are still sent."""
         self._recorder.record("forget")
 
     def key(self) -> str:

@@ -61,7 +61,7 @@ def _stop_reason(execution: Execution, run: ExportedRun) -> str | None:
 def _as_for_worker(exported: Item) -> Entry:
     text, note = exported.get("json"), exported.get("note")
     entry = Entry.of(exported, text.encode() if text else None, note.encode() if note else None)
-    if entry.kind in ("run", "version", "sleep", "answer"):
+    if entry.kind in ("run", "version", "sleep", "answer", "write"):
         entry.type = None
     return entry
 

@@ -8,14 +8,17 @@ from .._actors.lists import SortKey
 from .._arguments import check_integer, check_string
 from .._codec import ANY
 from .._kind import Message, message_json, name_of, publication
+from .._output import Output
 from .._workflows.messages import Signal, Update
 from .._workflows.workflow import Workflow
+from .call_tokens import AsyncTokens
 from .calls import Call
 from .channel import Channel, LoopChannel
 from .jobs import AsyncJobs
 from .limits import AsyncLimits
 from .lists import ActorPage, AnyList, range_fields
 from .options import CallOptions, ClientOptions, ClientSettings
+from .output_reader import AsyncOutputReader
 from .records import record
 from .requests import Requests
 from .run import AsyncRun
@@ -29,8 +32,10 @@ from .targets import (
     input_of,
     kind_name,
     resolve,
+    resolve_query,
     run_target,
 )
+from .watch import AsyncWatch
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -87,6 +92,11 @@ class AsyncClient:
         """Starts workflows and sends messages at the times of cron expressions."""
         return AsyncSchedules(self._requests)
 
+    @property
+    def tokens(self) -> AsyncTokens:
+        """Issues call tokens for the users of an application."""
+        return AsyncTokens(self._requests)
+
     @overload
     async def call(self, workflow: Workflow[P, R], id: str, /, *args: P.args, **kwargs: P.kwargs) -> R: ...
     @overload
@@ -134,10 +144,58 @@ class AsyncClient:
     async def query(self, to: str, type: str, message: object = None, /) -> Any: ...
     async def query(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> Any:
         """Is like `call`, but only for a query. It reads an actor without a write, so a turn may use it."""
-        target, message = self._requests.encode(resolve, first, second, args, kwargs)
-        if message.kind and target.nature != "query":
-            raise TypeError(f"'{message.type}' of the kind '{message.kind.name}' is not a query")
+        target, message = self._requests.encode(resolve_query, first, second, args, kwargs)
         return target.reply.decode(await self._requests.request(target.name, message, "query"), "reply")
+
+    @overload
+    def watch(
+        self,
+        handler: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]],
+        id: str,
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> AsyncWatch[R]: ...
+    @overload
+    def watch(
+        self, handler: Callable[Concatenate[Any, P], R], id: str, /, *args: P.args, **kwargs: P.kwargs
+    ) -> AsyncWatch[R]: ...
+    @overload
+    def watch(self, to: str, type: str, message: object = None, /) -> AsyncWatch[Any]: ...
+    def watch(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> AsyncWatch[Any]:
+        """Returns an iterator over the result of a query, which yields it now and whenever it has changed.
+
+        Example:
+            async for lines in client.watch(Chat.recent, "lobby", count=50):
+                show(lines)
+        """
+        target, message = self._requests.encode(resolve_query, first, second, args, kwargs)
+        return AsyncWatch(self._requests, target.name, message, lambda body: target.reply.decode(body, "reply"))
+
+    @overload
+    def read(
+        self, kind: type | AnyWorkflow, id: str, output: Output[T], /, *, after: str | None = None
+    ) -> AsyncOutputReader[T]: ...
+    @overload
+    def read(
+        self, kind: type | AnyWorkflow, id: str, output: str, /, *, after: str | None = None
+    ) -> AsyncOutputReader[Any]: ...
+    def read(
+        self, kind: type | AnyWorkflow, id: str, output: Any, /, *, after: str | None = None
+    ) -> AsyncOutputReader[Any]:
+        """Returns an iterator over the events of an output: after the cursor `after`, or from the oldest kept value.
+
+        Example:
+            async for event in client.read(answer, "7", text):
+                match event:
+                    case posthorn.OutputValue():
+                        append(event.attempt, event.value)
+                    case posthorn.OutputRetract():
+                        remove(event.attempt)
+                    case posthorn.OutputReset():
+                        clear()
+        """
+        return AsyncOutputReader(self._requests, address_of(kind, id), output, after)
 
     @overload
     async def send(

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from .._environment import Environment
-from .._wire.items import CONTROLS, DEADLINES, FEATURES, RELEASE_0_5, Item, check_size, lacks_feature
+from .._wire.items import CONTROLS, DEADLINES, FEATURES, LIVE, RELEASE_0_5, Item, check_size, lacks_feature
 from .._wire.transport import Transport
 from ..errors import CallTimeoutError, ClosedError, DroppedError, OverloadedError, PosthornError, RefusedError
 from .deduplication import Deduplication
@@ -22,6 +22,8 @@ After: TypeAlias = Callable[[float, Callable[[], object]], Callable[[], object]]
 """Starts a timer of some milliseconds, and returns the function that cancels it."""
 
 RETRY_DELAY = 100
+# The node closes the connection of a token's holder who keeps exceeding its limits.
+_OVERLOAD_DELAY = 1000
 # A run's result is not recorded under a key, and may be lost with a leader. So it is requested again after this time.
 _RESULT_PERIOD = 30_000
 _TARGET_FIELDS = ("to", "exchange", "kind", "op")
@@ -31,6 +33,10 @@ _TARGET_FIELDS = ("to", "exchange", "kind", "op")
 class CallLimits:
     count: int = 100_000
     size: int = 64 << 20
+
+    def room_for(self, size: int) -> int:
+        """Returns how many calls of this size may be open together."""
+        return max(min(self.count, self.size // size), 1)
 
 
 @dataclass(slots=True)
@@ -54,6 +60,13 @@ class Call:
     was_repeated: bool = field(init=False, default=False)
     """An earlier copy of the call may have reached the actor."""
     last_failure: str | None = field(init=False, default=None)
+    is_interrupted: bool = field(init=False, default=False)
+    """The call waits to be sent again."""
+    is_cancelled: bool = field(init=False, default=False)
+
+    @property
+    def is_poll(self) -> bool:
+        return self.item.get("do") in ("watch", "read")
 
     @property
     def body(self) -> bytes:
@@ -107,9 +120,18 @@ class Calls:
         call.reply = None
         if call.cancel_timer:
             call.cancel_timer()
+        if call.is_sent and call.is_poll and self._transport:
+            # The node would keep a poll open without a time limit. It sends no reply after this.
+            self._transport.send({"t": "cancel", "id": call.id})
+            call.is_sent = False
         if not call.is_sent and self._open.pop(call.id, None) is not None:
             self._size -= len(call.body)
             self._deduplication.on_ended(call.item)
+
+    def cancel(self, call: Call) -> None:
+        """Is like `abandon`, but wakes the caller with a `ClosedError`. It may come before `start`."""
+        call.is_cancelled = True
+        self._end(call, _cancelled_error())
 
     async def close(self) -> None:
         transport = self._transport
@@ -142,6 +164,8 @@ class Calls:
     def _admit(self, call: Call) -> None:
         if self._is_closed:
             raise closed_error()
+        if call.is_cancelled:
+            raise _cancelled_error()
         count = len(self._open)
         if count >= self._limits.count or (count and self._size + len(call.body) > self._limits.size):
             raise OverloadedError(f"{count} calls with {self._size} bytes are open: wait for some of them first")
@@ -151,6 +175,7 @@ class Calls:
 
     def _send(self, call: Call) -> None:
         if self._welcome is None or self._transport is None:
+            call.is_interrupted = True
             return
         if not call.item:
             self._end(call, self._welcome)
@@ -161,7 +186,7 @@ class Calls:
             _check_features(call, self._welcome)
             check_size(call.body, self._welcome["bodyMax"], "the message")
             self._transport.send({"t": "call", "id": call.id, "within": self._within(call), **call.item})
-            call.is_sent = True
+            call.is_sent, call.is_interrupted = True, False
         except PosthornError as error:
             self._end(call, error)
 
@@ -175,14 +200,19 @@ class Calls:
 
     def _on_reply(self, call: Call, reply: Item) -> None:
         error = reply.get("error")
-        is_early = error == "timeout" and call.nature == "idempotent" and self._environment.now() < call.ends_at
-        if call.reply is None or not (is_early or error == "unavailable"):
+        may_wait_again = call.nature == "idempotent" or call.is_poll
+        is_early = error == "timeout" and may_wait_again and self._environment.now() < call.ends_at
+        # An `OverloadedError` says that the call was not made, which may be wrong for an earlier copy.
+        is_postponed = error == "overloaded" and (call.is_poll or call.was_repeated)
+        if call.reply is None or not (is_early or is_postponed or error == "unavailable"):
             call.is_sent = False
             self._end(call, _dropped_error(call) if reply.get("type") == "posthorn.dropped" else reply)
             return
         self._mark_unsent(call)
         call.last_failure = None if is_early else reply.get("text")
-        if not self._is_repetition_due:
+        if is_postponed:
+            self._after(_OVERLOAD_DELAY * (1 + self._environment.random()), lambda: self._repeat_one(call))
+        elif not self._is_repetition_due:
             self._is_repetition_due = True
             self._after(RETRY_DELAY, self._repeat)
 
@@ -192,11 +222,15 @@ class Calls:
         for call in [call for call in self._open.values() if not call.is_sent and now < call.ends_at]:
             self._send(call)
 
+    def _repeat_one(self, call: Call) -> None:
+        if call.id in self._open and not call.is_sent:
+            self._send(call)
+
     def _mark_unsent(self, call: Call) -> None:
         if call.is_sent:
             self._deduplication.on_repeated(call.item)
             call.was_repeated = True
-        call.is_sent = False
+        call.is_sent, call.is_interrupted = False, True
 
     def _time_out(self, call: Call) -> None:
         target = next((repr(call.item[name]) for name in _TARGET_FIELDS if name in call.item), "the node")
@@ -219,6 +253,10 @@ def closed_error() -> ClosedError:
     return ClosedError("the client is closed")
 
 
+def _cancelled_error() -> ClosedError:
+    return ClosedError("the call was cancelled")
+
+
 def _dropped_error(call: Call) -> PosthornError:
     text = f"the call to {call.item['to']!r} had not begun by its deadline"
     if call.was_repeated:
@@ -230,7 +268,8 @@ def _check_features(call: Call, welcome: Item) -> None:
     item = call.item
     needs_controls = item["do"] == "control" or item.get("type") in ("posthorn.start", "posthorn.reset")
     needs_0_5 = call.is_delayed or (needs_controls and item.get("op", "").startswith("actors."))
-    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, needs_0_5)
+    needs_live = call.is_poll or "user" in item or item.get("op") == "tokens.create"
+    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, needs_0_5), (LIVE, needs_live)
     for feature, is_needed in needs:
         if is_needed and feature not in welcome.get("features", ()):
             raise RefusedError(lacks_feature(feature))

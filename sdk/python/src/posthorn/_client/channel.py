@@ -4,12 +4,13 @@ import asyncio
 import math
 import os
 from abc import ABC, abstractmethod
+from typing import Any
 
 from .._environment import REAL_ENVIRONMENT
 from .._hooks import Hook
 from .._strict import Strictness
 from .._wire.items import Item
-from .calls import Call, Calls, closed_error
+from .calls import Call, CallLimits, Calls, closed_error
 from .options import ClientSettings
 
 
@@ -17,6 +18,7 @@ class Channel(ABC):
     """The coroutines of a blocking client's channel block their thread, and never suspend. Times are milliseconds."""
 
     environment = REAL_ENVIRONMENT
+    limits = CallLimits()
     strictness: Strictness | None
     hooks: tuple[Hook, ...]
     timeout: float
@@ -26,9 +28,21 @@ class Channel(ABC):
     poll_timeout = math.inf
     """The default timeout of a wait that polls."""
 
-    @abstractmethod
     async def make(self, call: Call) -> Item:
         """Returns the node's reply."""
+        return await self.wait(call, self.begin(call))
+
+    @abstractmethod
+    def begin(self, call: Call) -> Any:
+        """Starts a call, and returns its future for `wait`."""
+
+    @abstractmethod
+    async def wait(self, call: Call, reply: Any) -> Item:
+        """Returns the node's reply. The call is abandoned if the wait is interrupted."""
+
+    @abstractmethod
+    def cancel(self, call: Call) -> None:
+        """Abandons a call. Its `wait` raises `ClosedError`."""
 
     @abstractmethod
     async def pause(self, delay: float) -> None:
@@ -44,6 +58,7 @@ class LoopChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
         self.hooks = settings.hooks
+        self.limits = settings.limits
         self.timeout = settings.timeout
         self.deadline = settings.deadline
         self._settings = settings
@@ -51,15 +66,23 @@ class LoopChannel(Channel):
         self._owner: object = None
         self._is_closed = False
 
-    async def make(self, call: Call) -> Item:
+    def begin(self, call: Call) -> asyncio.Future[Item]:
         calls = self._own_calls()
         reply: asyncio.Future[Item] = asyncio.get_running_loop().create_future()
         calls.start(call, reply)
+        return reply
+
+    async def wait(self, call: Call, reply: asyncio.Future[Item]) -> Item:
         try:
             return await reply
         except asyncio.CancelledError:
-            calls.abandon(call)
+            if self._calls:
+                self._calls.abandon(call)
             raise
+
+    def cancel(self, call: Call) -> None:
+        if not self._is_closed:
+            self._own_calls().cancel(call)
 
     async def pause(self, delay: float) -> None:
         await asyncio.sleep(delay / 1000)

@@ -5,14 +5,17 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
 from .._actors.lists import SortKey
+from .._output import Output
 from .._workflows.messages import Signal, Update
 from .._workflows.workflow import Workflow
 from .async_client import AsyncClient, ChannelClient
 from .blocking import Blocking, blocking, complete
+from .call_tokens import Tokens
 from .jobs import Jobs
 from .limits import Limits
 from .lists import AnyList
 from .options import CallOptions, ClientOptions, ClientSettings
+from .output_reader import OutputReader
 from .run import Run
 from .schedules import Schedules
 from .search import ALL_RUNS, RunCount, RunFilter
@@ -21,6 +24,7 @@ from .targets import (
     AnyWorkflow,
 )
 from .thread_channel import ThreadChannel
+from .watch import Watch
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -74,6 +78,11 @@ class Client(Blocking[AsyncClient]):
         """Starts workflows and sends messages at the times of cron expressions."""
         return Schedules(self._twin.schedules)
 
+    @property
+    def tokens(self) -> Tokens:
+        """Issues call tokens for the users of an application."""
+        return Tokens(self._twin.tokens)
+
     @overload
     def call(self, workflow: Workflow[P, R], id: str, /, *args: P.args, **kwargs: P.kwargs) -> R: ...
     @overload
@@ -114,6 +123,53 @@ class Client(Blocking[AsyncClient]):
     def query(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> Any:
         """Is like `call`, but only for a query. It reads an actor without a write, so a turn may use it."""
         return complete(self._twin.query(first, second, *args, **kwargs))
+
+    @overload
+    def watch(
+        self,
+        handler: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]],
+        id: str,
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Watch[R]: ...
+    @overload
+    def watch(
+        self, handler: Callable[Concatenate[Any, P], R], id: str, /, *args: P.args, **kwargs: P.kwargs
+    ) -> Watch[R]: ...
+    @overload
+    def watch(self, to: str, type: str, message: object = None, /) -> Watch[Any]: ...
+    def watch(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> Watch[Any]:
+        """Returns an iterator over the result of a query, which yields it now and whenever it has changed.
+
+        Example:
+            for lines in client.watch(Chat.recent, "lobby", count=50):
+                show(lines)
+        """
+        return Watch(self._twin.watch(first, second, *args, **kwargs))
+
+    @overload
+    def read(
+        self, kind: type | AnyWorkflow, id: str, output: Output[T], /, *, after: str | None = None
+    ) -> OutputReader[T]: ...
+    @overload
+    def read(
+        self, kind: type | AnyWorkflow, id: str, output: str, /, *, after: str | None = None
+    ) -> OutputReader[Any]: ...
+    def read(self, kind: type | AnyWorkflow, id: str, output: Any, /, *, after: str | None = None) -> OutputReader[Any]:
+        """Returns an iterator over the events of an output: after the cursor `after`, or from the oldest kept value.
+
+        Example:
+            for event in client.read(answer, "7", text):
+                match event:
+                    case posthorn.OutputValue():
+                        append(event.attempt, event.value)
+                    case posthorn.OutputRetract():
+                        remove(event.attempt)
+                    case posthorn.OutputReset():
+                        clear()
+        """
+        return OutputReader(self._twin.read(kind, id, output, after=after))
 
     @overload
     def send(

@@ -26,7 +26,8 @@ class ClientOptions(ConnectionOptions, total=False):
         deadline: The default deadline of each `call` that gets a turn of an actor. Default: none.
         open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
         open_bytes_max: The same for the total size of their messages. Default: 64 MiB.
-        hooks: They surround each call to an actor, a run, a queue or an exchange. The first is the outermost.
+        hooks: They surround each call to an actor, a run, a queue or an exchange, but no watch or reader. The first is
+            the outermost.
     """
 
     strict: bool
@@ -83,7 +84,7 @@ class ClientSettings:
         self.hooks = check_hooks(rest.pop("hooks", ()))
         self.timeout = timeout_of(rest.pop("timeout", 60))
         self.deadline = timeout_of(rest.pop("deadline", None))
-        self._limits = CallLimits(
+        self.limits = CallLimits(
             check_integer(rest.pop("open_calls_max", CallLimits.count), "'open_calls_max'"),
             check_integer(rest.pop("open_bytes_max", CallLimits.size), "'open_bytes_max'"),
         )
@@ -94,7 +95,7 @@ class ClientSettings:
     def new_calls(self, loop: asyncio.AbstractEventLoop) -> Calls:
         return Calls(
             self._new_transport,
-            self._limits,
+            self.limits,
             REAL_ENVIRONMENT,
             lambda delay, action: loop.call_later(delay / 1000, action).cancel,
         )

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Container
+from dataclasses import dataclass
 from typing import Any, TypeVar, Unpack
 
 from .. import errors
@@ -30,6 +31,7 @@ _ERRORS: dict[str, type[errors.PosthornError]] = {
     "forbidden": errors.ForbiddenError,
     "invalid": errors.InvalidError,
     "not_found": errors.NotFoundError,
+    "overloaded": errors.OverloadedError,
     "timeout": errors.CallTimeoutError,
 }
 
@@ -62,13 +64,13 @@ class Requests:
         deadline = self._deadline() if takes_deadline else math.inf
         if math.isfinite(deadline):
             item |= {"deadline": deadline, "defaultDeadline": "deadline" not in self.options}
-        return _body_of(await self.make(item, nature, deadline))
+        return body_of(await self.make(item, nature, deadline))
 
     async def start(self, run: str, input: Message, signal: Message | None) -> bytes | None:
         """Returns the body of the reply to `posthorn.start`, whose own body contains the policy and the delay."""
         delay = delay_of(self.options.get("delay"))
         item = self._item("request", run, start_message(input, self.options.get("reuse"), delay, signal), "change")
-        return _body_of(await self.with_options(reuse=None, delay=None).make(item, "change", is_delayed=bool(delay)))
+        return body_of(await self.with_options(reuse=None, delay=None).make(item, "change", is_delayed=bool(delay)))
 
     async def send(self, to: str, message: Message, nature: Nature) -> None:
         item = self._item("send", to, message, nature)
@@ -76,8 +78,21 @@ class Requests:
         await self.make(item, nature, is_delayed=bool(item["delay"]))
 
     async def control(self, op: str, nature: Nature, /, **arguments: object) -> Any:
-        """Runs an operation on schedules, limits, searches or jobs."""
-        return json_of(await self.make({"do": "control", "op": op, "body": 0, "b": [object_of(arguments)]}, nature))
+        """Runs an operation on schedules, limits, searches, jobs or tokens."""
+        return await self.begin_control(op, nature, arguments).json()
+
+    def begin_control(self, op: str, nature: Nature, arguments: dict[str, Any]) -> "OpenControl":
+        """Does not wait, so that a blocking client can have several calls open."""
+        call = Call({"do": "control", "op": op, "body": 0, "b": [object_of(arguments)]}, nature, self.timeout)
+        self._prepare(call.item, nature)
+        return OpenControl(self.channel, call, self.channel.begin(call))
+
+    async def poll(self, call: Call) -> Item:
+        """Makes one call of a watch or a reader."""
+        if (scope := current_scope()) and scope.of == "turn":
+            raise RuntimeError("a turn cannot watch or read, because its actor would wait: use a query")
+        self._prepare(call.item, call.nature)
+        return _checked(call.item, await self.channel.make(call))
 
     async def stored_state(self, op: str, nature: Nature, /, **arguments: object) -> Any:
         """Runs an operation on the lists or the states of actors."""
@@ -92,14 +107,7 @@ class Requests:
         return entries
 
     async def make(self, item: Item, nature: Nature, deadline: float = math.inf, is_delayed: bool = False) -> Item:
-        scope = current_scope()
-        if scope and scope.of in _ADVICE and (scope.of, nature) != ("turn", "query"):
-            raise RuntimeError(_ADVICE[scope.of])
-        self._refuse_unused(item)
-        item["traceparent"] = self.options.get("traceparent") or (scope.traceparent if scope else None)
-        if scope:
-            # The calls of handlers end a backlog, so they pass a memory alarm.
-            item["fromWorker"] = True
+        self._prepare(item, nature)
         call = Call(item, nature, self.timeout, deadline, is_delayed)
         if not self.channel.hooks or item["do"] not in ("request", "send", "publish"):
             return _checked(item, await self.channel.make(call))
@@ -109,6 +117,16 @@ class Requests:
             check_call_options({"traceparent": info.traceparent})
             item["traceparent"] = info.traceparent
             return _checked(item, await self.channel.make(call))
+
+    def _prepare(self, item: Item, nature: Nature) -> None:
+        scope = current_scope()
+        if scope and scope.of in _ADVICE and (scope.of, nature) != ("turn", "query"):
+            raise RuntimeError(_ADVICE[scope.of])
+        self._refuse_unused(item)
+        item["traceparent"] = self.options.get("traceparent") or (scope.traceparent if scope else None)
+        if scope:
+            # The calls of handlers end a backlog, so they pass a memory alarm.
+            item["fromWorker"] = True
 
     def _item(self, verb: str, to: str, message: Message, nature: Nature) -> Item:
         item: Item = {"do": verb, "to": to, "type": message.type, "body": 0, "b": [message.body]}
@@ -125,10 +143,27 @@ class Requests:
                 raise TypeError(f"the option '{name}' does not apply to this call")
 
 
+@dataclass(frozen=True)
+class OpenControl:
+    """A control call that has begun."""
+
+    channel: Channel
+    call: Call
+    reply: Any
+
+    async def json(self) -> Any:
+        return json_of(_checked(self.call.item, await self.channel.wait(self.call, self.reply)))
+
+    def cancel(self) -> None:
+        # asyncio would log an exception that no code reads.
+        self.reply.add_done_callback(lambda reply: reply.cancelled() or reply.exception())
+        self.channel.cancel(self.call)
+
+
 def _checked(call: Item, reply: Item) -> Item:
     if "error" in reply:
         raise _ERRORS.get(reply["error"], errors.PosthornError)(reply.get("text"))
-    if call["do"] == "request":
+    if call["do"] in ("request", "watch"):
         match reply.get("type"):
             case "posthorn.error":
                 raise error_from(errors.RejectedError, json_of(reply))
@@ -137,7 +172,7 @@ def _checked(call: Item, reply: Item) -> Item:
     return reply
 
 
-def _body_of(reply: Item) -> bytes | None:
+def body_of(reply: Item) -> bytes | None:
     return None if reply.get("type") == "posthorn.done" else body_at(reply, reply.get("body"))
 
 

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Generic, TypeVar, Unpack, overload
 
 from .._arguments import check_integer
 from .._codec import ANY, codec_of, dump_json
 from .._duration import Duration
 from .._kind import Message
+from .._output import Output
 from .._workflows.messages import Signal, Update
 from ..errors import CallTimeoutError
 from .blocking import Blocking, blocking, complete
 from .calls import Nature
 from .options import CallOptions
+from .output_reader import AsyncOutputReader, OutputReader
 from .records import record
 from .requests import Requests, object_of
 from .run_description import ResetPlan, RunDescription
 from .targets import Target
+from .watch import AsyncWatch, Watch
 
 R = TypeVar("R", covariant=True)
 T = TypeVar("T")
@@ -80,8 +84,23 @@ class AsyncRun(Generic[R]):
     async def progress(self, hint: Any = ..., /) -> Any: ...
     async def progress(self, hint: Any = Any, /) -> Any:
         """Returns the value of the last `w.report` as `hint`, or None if there was none."""
-        data = await self._json("progress", "query")
-        return None if data is None else codec_of(hint).from_json(data, "progress")
+        return _progress_in(hint, await self._request("progress", "query"))
+
+    @overload
+    def watch_progress(self, hint: type[T], /) -> AsyncWatch[T | None]: ...
+    @overload
+    def watch_progress(self, hint: Any = ..., /) -> AsyncWatch[Any]: ...
+    def watch_progress(self, hint: Any = Any, /) -> AsyncWatch[Any]:
+        """Returns an iterator that yields `progress` now and whenever it has changed. It ends with the run."""
+        return AsyncWatch(self._requests, self.name, Message("progress", b"{}"), partial(_progress_in, hint))
+
+    @overload
+    def read(self, output: Output[T], /, *, after: str | None = None) -> AsyncOutputReader[T]: ...
+    @overload
+    def read(self, output: str, /, *, after: str | None = None) -> AsyncOutputReader[Any]: ...
+    def read(self, output: Any, /, *, after: str | None = None) -> AsyncOutputReader[Any]:
+        """Returns an iterator over the events of an output: after the cursor `after`, or from the oldest kept value."""
+        return AsyncOutputReader(self._requests, self.name, output, after)
 
     async def cancel(self, reason: str | None = None) -> None:
         """Aborts the open steps, and starts the clean-up code and the compensations. `result` waits for their end."""
@@ -183,6 +202,22 @@ class Run(Blocking[AsyncRun[R]]):
         """Returns the value of the last `w.report` as `hint`, or None if there was none."""
         return complete(self._twin.progress(hint))
 
+    @overload
+    def watch_progress(self, hint: type[T], /) -> Watch[T | None]: ...
+    @overload
+    def watch_progress(self, hint: Any = ..., /) -> Watch[Any]: ...
+    def watch_progress(self, hint: Any = Any, /) -> Watch[Any]:
+        """Returns an iterator that yields `progress` now and whenever it has changed. It ends with the run."""
+        return Watch(self._twin.watch_progress(hint))
+
+    @overload
+    def read(self, output: Output[T], /, *, after: str | None = None) -> OutputReader[T]: ...
+    @overload
+    def read(self, output: str, /, *, after: str | None = None) -> OutputReader[Any]: ...
+    def read(self, output: Any, /, *, after: str | None = None) -> OutputReader[Any]:
+        """Returns an iterator over the events of an output: after the cursor `after`, or from the oldest kept value."""
+        return OutputReader(self._twin.read(output, after=after))
+
     cancel = blocking(AsyncRun.cancel)
     retry = blocking(AsyncRun.retry)
     skip = blocking(AsyncRun.skip)
@@ -191,3 +226,8 @@ class Run(Blocking[AsyncRun[R]]):
     reset = blocking(AsyncRun.reset)
     describe = blocking(AsyncRun.describe)
     export = blocking(AsyncRun.export)
+
+
+def _progress_in(hint: Any, body: bytes | None) -> Any:
+    data = ANY.decode(body, "reply")
+    return None if data is None else codec_of(hint).from_json(data, "progress")

@@ -40,6 +40,13 @@ def resolve(first: object, second: str, args: Sequence[Any], kwargs: Mapping[str
     return Target(handler.kind.address(second), handler.signature.result, nature), handler.message(args, kwargs)
 
 
+def resolve_query(first: object, second: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Target, Message]:
+    target, message = resolve(first, second, args, kwargs)
+    if message.kind and target.nature != "query":
+        raise TypeError(f"'{message.type}' of the kind '{message.kind.name}' is not a query")
+    return target, message
+
+
 def run_target(workflow: AnyWorkflow, id: str) -> Target:
     if not isinstance(workflow, Workflow | str):
         raise TypeError(f"{workflow!r} is not a workflow")

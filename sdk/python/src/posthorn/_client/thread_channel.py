@@ -52,6 +52,7 @@ class ThreadChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
         self.strictness = settings.strictness
         self.hooks = settings.hooks
+        self.limits = settings.limits
         self.timeout = settings.timeout
         self.deadline = settings.deadline
         self._settings = settings
@@ -61,13 +62,16 @@ class ThreadChannel(Channel):
         self._is_closed = False
         _channels.add(self)
 
-    async def make(self, call: Call) -> Item:
+    def begin(self, call: Call) -> Future[Item]:
         reply: Future[Item] = Future()
         with self._lock:
             thread = self._running_thread()
             thread.post(lambda: thread.calls.start(call, reply))
             if self._is_closed:
                 raise closed_error()
+        return reply
+
+    async def wait(self, call: Call, reply: Future[Item]) -> Item:
         try:
             # Python misses a Ctrl+C that comes just before a wait, or to another thread, until that wait ends.
             while not reply.done():
@@ -76,7 +80,13 @@ class ThreadChannel(Channel):
             return reply.result()
         finally:
             if not reply.done():
-                thread.post(lambda: thread.calls.abandon(call))
+                self.cancel(call)
+
+    def cancel(self, call: Call) -> None:
+        # The call may not have been posted yet.
+        call.is_cancelled = True
+        if thread := self._thread:
+            thread.post(lambda: thread.calls.cancel(call))
 
     async def pause(self, delay: float) -> None:
         time.sleep(delay / 1000)

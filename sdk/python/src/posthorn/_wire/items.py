@@ -16,6 +16,8 @@ ACTIVITIES = "activities"
 WARNINGS = "warnings"
 RELEASE_0_5 = "release-0.5"
 """Covers delays, detached children, `retryAfter`, lists and the operations on stored state."""
+LIVE = "live"
+"""Covers the users of calls, call tokens, watches and outputs."""
 FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
 
 

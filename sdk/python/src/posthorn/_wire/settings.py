@@ -23,8 +23,8 @@ class ConnectionOptions(TypedDict, total=False):
         spread: Begins at a random URL and address. Default: true if `POSTHORN_SPREAD` is 1.
         user: Default: the user in the URL, `POSTHORN_USER`, or `guest`.
         password: Default: the password in the URL, `POSTHORN_PASSWORD`, the file `POSTHORN_PASSWORD_FILE`, or `guest`.
-        token: An OAuth 2 token, or a function that is called for each connection, and again before the token expires.
-            Default: `POSTHORN_TOKEN`, or the file `POSTHORN_TOKEN_FILE`.
+        token: An OAuth 2 token or a call token, or a function that returns one. It is called for each connection, and
+            again before an OAuth 2 token expires. Default: `POSTHORN_TOKEN`, or the file `POSTHORN_TOKEN_FILE`.
         ssl: The context for `wss://`. Default: one with the files `POSTHORN_CA`, `POSTHORN_CERTIFICATE` and
             `POSTHORN_KEY`.
         server_hostname: The name in the node's certificate. Default: the host in the URL.

@@ -14,7 +14,7 @@ from .._hooks import workflow_hooks
 from .._kind import Kind
 from .._source_lines import describe_error
 from .._strict import Strictness, WarningLog, strictness
-from .._wire.items import FEATURES, WARNINGS, Item
+from .._wire.items import FEATURES, LIVE, WARNINGS, Item, lacks_feature
 from .._wire.transport import Transport
 from ..errors import ClosedError, PosthornError, RefusedError
 from .forgotten_work import watch_forgotten_work
@@ -134,6 +134,11 @@ class Dispatcher:
 
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
+        # An older node would ignore the outputs of the manifest.
+        writer = next((kind["name"] for kind in self.service.manifest["kinds"] if "outputs" in kind), None)
+        if writer and LIVE not in welcome.get("features", ()):
+            self.lost(RefusedError(f"the kind '{writer}' has outputs, but {lacks_feature(LIVE)}"), True)
+            return
         self._session = _Session(self, self._threads, welcome["bodyMax"], welcome.get("features", ()))
         self._send_warnings()
         self.hang_policy.silence = self._session.silence

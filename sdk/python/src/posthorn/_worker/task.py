@@ -143,16 +143,20 @@ class Task:
 
     async def read(self, fields: Item) -> Item:
         """Returns the node's `value`. Raises `AbortedError` if none will come."""
+        value = await self.begin_read(fields)
+        if "error" in value:
+            raise PosthornError(value["error"])
+        return value
+
+    def begin_read(self, fields: Item) -> asyncio.Future[Item]:
+        """Is like `read`, but the future's result may have an `error`."""
         if self.is_aborted or self.has_ended:
             raise AbortedError(self.abort_reason or "the task has ended")
         number = self.next_number()
         future = self._reads[number] = asyncio.get_running_loop().create_future()
         self._unsent_reads.append({"t": "read", "grant": self.item["grant"], "id": number, **fields})
         self._send_next_read()
-        value: Item = await future
-        if "error" in value:
-            raise PosthornError(value["error"])
-        return value
+        return future
 
     def on_value(self, value: Item) -> None:
         future = self._reads.pop(value["id"], None)

@@ -8,25 +8,29 @@ import threading
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._codec import ANY, Codec
 from .._hooks import Hooked, HookInfo
+from .._output import Output, Outputs, check_output
 from .._reasons import reason_of
 from .._scope import current_scope, running
 from .._source_lines import line_of_function, with_line
 from .._strict import Strictness, strictness
-from .._wire.items import Bodies, Item, body_at
+from .._wire.items import LIVE, Bodies, Item, body_at, lacks_feature
 from .._worker.failed_attempts import deliberate_error, failed_attempt
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
-from ..errors import AbortedError, PosthornError, Reject, TooLargeError
+from ..errors import AbortedError, PosthornError, RefusedError, Reject, TooLargeError
 from .execution import Misuse
 from .heartbeats import Heartbeats
+from .output_writer import OutputWriter
 from .plain_data import Arguments
 
 if TYPE_CHECKING:
     from .captures import Captures
+
+T = TypeVar("T")
 
 _NOT_STARTED = object()
 _POLL_SECONDS = 0.005
@@ -45,6 +49,8 @@ class Call:
     captures: Captures | None = None
     may_stop: bool = False
     """A refusal that only a strict service makes stops the run. The run then repeats the function."""
+    outputs: Outputs | None = None
+    """An activity has none, because only the node knows the outputs of its caller."""
 
 
 class Attempt:
@@ -66,6 +72,7 @@ class Attempt:
         self._call = call
         self._heartbeats = heartbeats
         self._loop = asyncio.get_running_loop()
+        self._writer = OutputWriter(task, self._loop)
         # The function's start or an earlier abort takes this lock, and keeps it.
         self._start_or_abort = threading.Lock()
         # A function that knows of its abort may return early, so its result is not kept.
@@ -108,9 +115,28 @@ class Attempt:
         Raises:
             AbortedError: The attempt was aborted.
         """
-        if self.is_aborted:
-            raise AbortedError(self._task.abort_reason or "the connection was lost")
+        self._raise_if_aborted()
         self._heartbeats.add(progress)
+
+    def write(self, output: Output[T], value: T, /) -> None:
+        """Appends a value of up to 256 KiB to an output of the run. An `async def` uses `awrite`.
+
+        It waits only while more than 256 KiB are not yet durable. The values of this attempt are retracted unless it
+        succeeds. An activity can write only if a run has called it.
+
+        Raises:
+            AbortedError: The attempt was aborted.
+        """
+        threads = self._task.host.threads
+        if threads.is_on_loop:
+            raise RuntimeError("an 'async def' function must not block: use `await attempt.awrite(output, value)`")
+        if self._add(output, value):
+            threads.wait(self._writer.drain())
+
+    async def awrite(self, output: Output[T], value: T, /) -> None:
+        """Like `write`, for `async def` functions."""
+        if self._add(output, value):
+            await self._writer.drain()
 
     def on_abort(self, callback: Callable[[], object]) -> None:
         """Registers a quick function that ends a blocking call, such as `process.kill`. The worker's loop calls it."""
@@ -120,6 +146,26 @@ class Attempt:
             self._loop.call_soon(callback)
 
         self._task.host.threads.post(self._task.on_abort, notify)
+
+    def _raise_if_aborted(self) -> None:
+        if self.is_aborted:
+            raise AbortedError(self._task.abort_reason or "the connection was lost")
+
+    def _add(self, output: Output[T], value: T) -> bool:
+        outputs = self._call.outputs
+        body = outputs.encode(output, value) if outputs else check_output(output)._encode(value)
+        if LIVE not in self._task.host.features:
+            raise RefusedError(f"an attempt cannot write, because {lacks_feature(LIVE)}")
+        self._raise_if_aborted()
+        return self._writer.add(output.name, body)
+
+    async def _finish_writes(self) -> None:
+        """An attempt must not succeed with only some of its values."""
+        self._writer.close()
+        if self._call.outputs is None:
+            # The node may refuse the outputs of an activity.
+            await self._writer.drain(0)
+        self._writer.check()
 
     async def _run(self) -> Any:
         """Returns the function's value, or `_NOT_STARTED` if the attempt was aborted before its start."""
@@ -219,8 +265,11 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         value = await current._run()
         if value is _NOT_STARTED:
             return None
+        if current._writer.has_written:
+            await current._finish_writes()
         result = _result_of_value(task, call, work, value, what)
-        if not current._has_noticed_abort:
+        # The node retracts the values of a lost attempt, so its function must run again.
+        if not (current._has_noticed_abort or current._writer.has_written):
             task.host.keep(task, result)
     except Misuse as error:
         task.log(f"the run has stopped: {error}")
@@ -229,6 +278,7 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         result = _result_of_error(task, call, deliberate_error(raised), what)
     finally:
         running.reset(token)
+        current._writer.close()
         heartbeats.close()
     return result
 

@@ -14,18 +14,21 @@ from .._arguments import check_integer, check_string
 from .._codec import ANY, Codec, result_codec
 from .._duration import Duration, date_of, datetime_of, time_left, time_limit
 from .._kind import message_json, publication
+from .._output import Output
+from .._user import User, parse_user
 from .added_fields import earlier_digests_of_message
 from .clean_up import CancelHandler, CleanUp
 from .conditions import Condition
 from .dropped_waits import refuse_if_dropped
 from .execution import Ending
+from .handler_calls import handler_call
 from .history import Entry
 from .lines import calling_line
 from .loop import Abandoned
 from .messages import Signal, Update
 from .notes import Subject
 from .readers import Reader
-from .receiving import Receive, UpdateRequest, answer_all
+from .receiving import Receive, ReceiveSignal, SignalStep, UpdateRequest, answer_all
 from .run_logger import RunLogger
 from .signal_handlers import SignalHandler
 from .step import Race, Sleep, Step, Wait
@@ -54,6 +57,13 @@ class WorkflowContext(Steps):
         return self._execution.name
 
     @property
+    def user(self) -> User | None:
+        """The user who has started the run, if a client did. A retry, a reset and `continue_as_new` keep it."""
+        history = self._execution.history
+        # The history is gone when the code of a run that has ended is unwound.
+        return parse_user(history[0].user) if history else None
+
+    @property
     def is_replaying(self) -> bool:
         """Whether the code repeats what it has done before. Use it only for logs and metrics, never for steps."""
         return self._execution.is_replaying
@@ -64,34 +74,40 @@ class WorkflowContext(Steps):
         return RunLogger(self._execution)
 
     @overload
-    def signal(self, signal: Signal[None], /, *, timeout: Duration | None = None) -> Step[bool]: ...
+    def signal(self, signal: Signal[None], /, *, timeout: Duration | None = None) -> SignalStep[bool]: ...
     @overload
-    def signal(self, signal: Signal[T], /) -> Step[T]: ...
+    def signal(self, signal: Signal[T], /) -> SignalStep[T]: ...
     @overload
-    def signal(self, signal: Signal[T], /, *, timeout: Duration | None) -> Step[T | None]: ...
-    def signal(self, signal: Signal[Any], /, *, timeout: Duration | None = None) -> Step[Any]:
+    def signal(self, signal: Signal[T], /, *, timeout: Duration | None) -> SignalStep[T | None]: ...
+    def signal(self, signal: Signal[Any], /, *, timeout: Duration | None = None) -> SignalStep[Any]:
         """Waits for the next such signal. Signals that came earlier are kept in order.
 
         Returns:
             Its value, or `None` after the timeout. For a signal without a value: whether it came.
+            The step then has the sender as its `user`.
         """
         refuse_if_dropped(self._execution, "signal")
-        return Receive(self._execution, Signal.checked(signal), time_limit(timeout))
+        return ReceiveSignal(self._execution, Signal.checked(signal), time_limit(timeout))
 
     @overload
     def on_signal(self, signal: Signal[None], handler: Callable[[], None], /) -> Callable[[], None]: ...
     @overload
     def on_signal(self, signal: Signal[T], handler: Callable[[T], None], /) -> Callable[[], None]: ...
+    @overload
+    def on_signal(self, signal: Signal[None], handler: Callable[[User | None], None], /) -> Callable[[], None]: ...
+    @overload
+    def on_signal(self, signal: Signal[T], handler: Callable[[T, User | None], None], /) -> Callable[[], None]: ...
     def on_signal(self, signal: Signal[Any], handler: Callable[..., None], /) -> Callable[[], None]:
         """Calls the handler for each such signal in order, also for those that came earlier.
 
         The handler is workflow code that cannot wait. It fails the run by raising `Reject`.
+        If it has one more required parameter, named `user`, that gets the sender.
 
         Returns:
             A function that removes the handler.
         """
-        check_arguments(handler, "the handler", *([] if Signal.checked(signal).type is None else [None]))
-        return SignalHandler(self._execution, signal, handler).remove
+        call = handler_call(Signal.checked(signal), handler)
+        return SignalHandler(self._execution, signal, handler, call).remove
 
     def condition(self, predicate: Callable[[], object], /, *, timeout: Duration | None = None) -> Step[bool]:
         """Waits until the predicate holds. It is evaluated whenever the code waits, and may only read variables.
@@ -121,13 +137,18 @@ class WorkflowContext(Steps):
     def on_update(self, update: Update[None, R], handler: Callable[[], R | Awaitable[R]], /) -> None: ...
     @overload
     def on_update(self, update: Update[T, R], handler: Callable[[T], R | Awaitable[R]], /) -> None: ...
+    @overload
+    def on_update(self, update: Update[None, R], handler: Callable[[User | None], R | Awaitable[R]], /) -> None: ...
+    @overload
+    def on_update(self, update: Update[T, R], handler: Callable[[T, User | None], R | Awaitable[R]], /) -> None: ...
     def on_update(self, update: Update[Any, Any], handler: Callable[..., Any], /) -> None:
         """Answers all such updates from now on, one at a time, while the other code goes on.
 
         The handler is workflow code, and may use steps. It refuses an update by raising `Reject` or a `StepError`.
+        If it has one more required parameter, named `user`, that gets the caller.
         """
-        check_arguments(handler, "the handler", *([] if Update.checked(update).type is None else [None]))
-        self._execution.loop.create_task(answer_all(Receive(self._execution, update), update, handler))
+        call = handler_call(Update.checked(update), handler)
+        self._execution.loop.create_task(answer_all(Receive(self._execution, update), update, call))
 
     def on_cancel(self, handler: Callable[[str], object], /) -> CancelHandler:
         """Registers clean-up code, which gets the reason, and may use any step.
@@ -174,6 +195,11 @@ class WorkflowContext(Steps):
         start = Entry(kind="publish", name=fields.pop("exchange"), body=message_json(message), **fields)
         start.earlier_digests = partial(earlier_digests_of_message, start.body, start.routingKey, message)
         self._execution.start(start)
+
+    def write(self, output: Output[T], value: T, /) -> None:
+        """Appends a value of up to 256 KiB to an output of this run, once. It is a recorded step that does not wait."""
+        body = self._execution.workflow.outputs.encode(output, value)
+        self._execution.start(Entry(kind="write", name=output.name, body=body))
 
     def run(self, name: str, make: Callable[[], T], /) -> T:
         """Records the result of a quick function without effects, such as one that reads a setting."""

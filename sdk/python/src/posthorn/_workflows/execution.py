@@ -9,6 +9,7 @@ import weakref
 from collections.abc import Awaitable, Callable
 from contextvars import Context, copy_context
 from dataclasses import dataclass
+from functools import partial
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Literal, Self
 
@@ -17,6 +18,7 @@ from .._hooks import Hooked, HookInfo, workflow_hooks
 from .._scope import running
 from .._source_lines import describe_error, line_of_function, with_line
 from .._strict import Strictness, current_strictness, strictness
+from .._user import parse_user
 from .._wire.items import RELEASE_0_5, check_size, lacks_feature
 from .._worker.hang_policy import HangPolicy
 from .._worker.task import logger
@@ -314,7 +316,7 @@ class Execution:
             self.stop_here(f"it has {_STEPS_MAX} steps: use `w.continue_as_new` to bound its history")
             return None
         try:
-            if start.body and not start.digest and start.kind not in ("run", "version"):
+            if start.body and not start.digest and start.kind not in ("run", "version", "write"):
                 start.digest = digest_of_message(start.body, start.routingKey)
             if start.digest and self.revisions:
                 start.revision = self.revisions.get(start.revised_name) or None
@@ -519,8 +521,11 @@ class Execution:
                 self.end_with(error)
 
     def _hook_info(self) -> HookInfo:
-        body = self.history[0].body
-        return HookInfo("workflow", self.name, self.workflow.name, 0, self.traceparent, body, lambda: self.is_replaying)
+        begun, name = self.history[0], self.workflow.name
+        starter = partial(parse_user, begun.user)
+        return HookInfo(
+            "workflow", self.name, name, 0, self.traceparent, begun.body, lambda: self.is_replaying, starter
+        )
 
     def _record_version(self, change: str, newest: int) -> int:
         start = Entry(kind="version", name=change, body=b"%d" % newest)

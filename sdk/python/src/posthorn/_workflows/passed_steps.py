@@ -9,7 +9,7 @@ from .history import Entry
 Matcher = Callable[[Entry], bool]
 
 _WAITING = frozenset({"ask", "call", "child", "function", "sleep", "signal", "update", "on_cancel"})
-_EFFECTS = frozenset({"ask", "call", "child", "function", "send", "publish"})
+_EFFECTS = frozenset({"ask", "call", "child", "function", "send", "publish", "write"})
 
 
 class PassedSteps:

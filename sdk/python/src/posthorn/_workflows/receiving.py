@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
 from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .._reasons import encode_reason, reason_of
 from .._source_lines import with_line
+from .._user import User, parse_user
 from .._worker.task import REASON_SIZE_MAX
 from ..errors import DecodeError, Reject, detail_of
 from .added_fields import earlier_digests_of_message
 from .execution import Execution
 from .failures import failure_reason
 from .futures import Observed
+from .handler_calls import HandlerCall
 from .history import Entry
 from .lines import calling_line
 from .messages import RunMessage, Update
@@ -22,7 +23,7 @@ from .notes import Unreadable
 from .plain_data import digest_of_message, digest_of_text
 from .readers import Reader
 from .run_logger import RunLogger
-from .step import Wait
+from .step import Step, Wait
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -32,6 +33,15 @@ _REFUSED = "the update was refused"
 _REFUSAL_DIGEST = digest_of_text("refused")
 
 
+class SignalStep(Step[T]):
+    """The step of `w.signal`."""
+
+    @property
+    def user(self) -> User | None:
+        """The user who has sent the signal, if a client did. It is `None` until the signal has come."""
+        raise NotImplementedError
+
+
 class UpdateRequest(Generic[T, R]):
     """An update that the code has taken. Its caller waits for one answer, which may follow further steps.
 
@@ -39,12 +49,18 @@ class UpdateRequest(Generic[T, R]):
         value: The value that the caller has sent.
     """
 
-    def __init__(self, execution: Execution, update: Update[T, R], step: int, value: T) -> None:
+    def __init__(self, execution: Execution, update: Update[T, R], event: Entry, value: T) -> None:
         self.value = value
         self._execution = execution
         self._update = update
-        self._step = step
+        self._step = event.step
+        self._sender = event.user
         self._is_answered = False
+
+    @property
+    def user(self) -> User | None:
+        """The user who has sent the update, if a client did."""
+        return parse_user(self._sender)
 
     def reply(self, value: R) -> None:
         """Answers the caller."""
@@ -70,6 +86,7 @@ class UpdateRequest(Generic[T, R]):
 
 class Receive(Observed, Wait):
     is_of_handler = False
+    sender: str | None = None
 
     def __init__(self, execution: Execution, message: RunMessage[Any], within: int | None = None) -> None:
         kind, name = message.kind, message.name
@@ -128,25 +145,32 @@ class Receive(Observed, Wait):
         except (DecodeError, Reject) as error:
             # A sender's mistake must not fail the run. The invalid message stays in the history, and the wait goes on.
             if isinstance(message, Update):
-                UpdateRequest(execution, message, event.step, None)._refuse(reason_of(error))
+                UpdateRequest(execution, message, event, None)._refuse(reason_of(error))
             else:
                 RunLogger(execution).warning("skipped a signal '%s': %s", message.name, error)
             self.restart()
         else:
+            self.sender = event.user
             if isinstance(message, Update):
-                value = UpdateRequest(execution, message, event.step, value)
+                value = UpdateRequest(execution, message, event, value)
             elif not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
                 execution.unawaited.signals.append(self)
             self.set_result(self._is_flag or value)
 
 
-async def answer_all(first: Receive, update: Update[Any, Any], handler: Callable[..., Any]) -> None:
+class ReceiveSignal(Receive, SignalStep[Any]):
+    @property
+    def user(self) -> User | None:
+        return parse_user(self.sender)
+
+
+async def answer_all(first: Receive, update: Update[Any, Any], call: HandlerCall) -> None:
     """Answers one update after the other. A bug in the handler stops the run."""
     execution, step = first.execution, first
     while True:
         request = await step
         try:
-            reply = handler() if update.type is None else handler(request.value)
+            reply = call(request.value, step.sender)
             request.reply(await reply if inspect.isawaitable(reply) else reply)
         except BaseException as error:
             if not (reason := failure_reason(error)):

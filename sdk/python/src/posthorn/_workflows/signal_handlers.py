@@ -8,6 +8,7 @@ from contextvars import copy_context
 from typing import Any
 
 from .execution import Execution
+from .handler_calls import HandlerCall
 from .lines import calling_line
 from .messages import Signal
 from .receiving import Receive
@@ -20,10 +21,13 @@ class _HandledSignal(Receive):
 class SignalHandler:
     """Keeps one `signal` step open. It starts the next one when the handler has returned."""
 
-    def __init__(self, execution: Execution, signal: Signal[Any], handler: Callable[..., object]) -> None:
+    def __init__(
+        self, execution: Execution, signal: Signal[Any], handler: Callable[..., object], call: HandlerCall
+    ) -> None:
         self._execution = execution
         self._signal = signal
         self._handler = handler
+        self._call = call
         self._context = copy_context()
         self._line = calling_line()
         if execution.may_record():
@@ -62,8 +66,7 @@ class SignalHandler:
         if step.cancelled():
             return
         try:
-            value = step.result()
-            result = self._handler() if self._signal.type is None else self._handler(value)
+            result = self._call(step.result(), step.sender)
         except Exception as error:
             self._execution.end_with(error)
             return

@@ -239,7 +239,8 @@ class Steps:
         start.digest = arguments.digest
         may_stop = result is not None and self._options.get("attempts") != 1
         captures = captures if captures and captures.cells else None
-        return Call(start.name or "", function, arguments, result, undone, captures, may_stop)
+        outputs = execution.workflow.outputs
+        return Call(start.name or "", function, arguments, result, undone, captures, may_stop, outputs)
 
     def _compensate(self, start: Entry, call: Call) -> None:
         execution = self._execution

@@ -14,6 +14,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unp
 from .._arguments import check_integer, check_string
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
+from .._output import Outputs
 from .._worker.task import Task, TaskHost
 from ..errors import DecodeError, PosthornError, Reject
 from .cache import ExecutionCache
@@ -89,6 +90,7 @@ class Workflow(FunctionKind, Generic[P, R]):
         self.timeout: float = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
         self._signals = self._options.pop("signals", None)
         self._updates = self._options.pop("updates", None)
+        self.outputs = Outputs(name, self._options.pop("outputs", ()))
         self.revisions = _checked_revisions(self._options.pop("revisions", {}))
 
     def __call__(self, w: WorkflowContext, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, R]:
@@ -117,8 +119,14 @@ class Workflow(FunctionKind, Generic[P, R]):
         return {"signals": Signal.forms(self._signals), "updates": Update.forms(self._updates)}
 
     def manifest(self) -> dict[str, Any]:
-        messages = {"start": self.signature.form()}
-        return {"name": self.name, "type": "workflow", "messages": messages, **self.accepted, "options": self._options}
+        return {
+            "name": self.name,
+            "type": "workflow",
+            "messages": {"start": self.signature.form()},
+            **self.accepted,
+            "options": self._options,
+            **self.outputs.manifest(),
+        }
 
     async def run(self, task: Task) -> None:
         if task.item["do"] == "run":

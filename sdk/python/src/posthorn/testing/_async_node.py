@@ -1,25 +1,34 @@
 """The methods of a test node, as coroutines."""
 
+import copy
 import itertools
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
+from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, TypeVar, Unpack
+from typing import Any, Self, TypeVar, Unpack, get_args
 
 from .._actors.actor_kind import ActorKind
+from .._arguments import check_string
 from .._client.actor_import import ImportOptions, ImportReport
 from .._client.actor_lines import LineSource
 from .._client.async_client import ChannelClient
-from .._client.requests import json_of
-from .._client.targets import kind_name
+from .._client.output_reader import OutputReset, OutputRetract, OutputValue
+from .._client.requests import Requests, json_of
+from .._client.targets import AnyWorkflow, kind_name
+from .._codec import ANY
 from .._duration import Duration, milliseconds
 from .._kind import kind_of
+from .._output import Output
+from .._user import Via
 from .._wire.items import Item, body_at
-from ..errors import InvalidError, NotFoundError
+from ..errors import CallTimeoutError, InvalidError, NotFoundError, RejectedError
 from ._channel import SimulatedChannel
 from ._network import Problem
 
 T = TypeVar("T")
+
+_READ_SECONDS = 0.1
 
 
 @dataclass(frozen=True)
@@ -41,6 +50,23 @@ class AsyncTestNode(ChannelClient):
         self._channel = channel
         self._simulation = channel.simulation
         self._listeners = itertools.count(1)
+
+    def as_user(self, subject: str, *, claims: Mapping[str, Any] | None = None, via: Via = "token") -> Self:
+        """Returns the same node, whose calls come from this user. It checks no rules. A token's issuer is `guest`."""
+        if via not in get_args(Via):
+            raise ValueError(f"'via' must be one of {', '.join(get_args(Via))}, but is {via!r}")
+        if claims is not None and via != "token":
+            raise TypeError("only the holder of a call token has claims")
+        if not check_string(subject, "the subject") or (via == "local" and subject.startswith("{")):
+            raise ValueError(f"{subject!r} cannot be the name of a user")
+        user = {"subject": subject, "via": via}
+        of_token = {"issuer": "guest", "claims": {**(claims or {})}} if via == "token" else {}
+        text = subject if via == "local" else ANY.encode({**user, **of_token}, "claims").decode()
+        return self._on(self._channel.as_user(text))
+
+    def with_token(self, token: str) -> Self:
+        """Returns the same node, whose calls use a login with this call token. The node checks the token's rules."""
+        return self._on(self._channel.with_token(check_string(token, "the token")))
 
     async def advance(self, time: Duration) -> None:
         """Lets virtual time pass. What falls due meanwhile happens in order."""
@@ -109,6 +135,20 @@ class AsyncTestNode(ChannelClient):
         """Returns the committed state of the actor `KIND/ID` as plain JSON, or None if it has none."""
         return json_of(await self._inspect("state", actor=actor))
 
+    async def written(self, kind: type | AnyWorkflow, id: str, output: Output[T]) -> list[T]:
+        """Returns the kept values of an output, without retracted ones. Unless its run has ended, 100 ms pass."""
+        values: list[OutputValue[T]] = []
+        with suppress(CallTimeoutError, RejectedError):
+            async for event in self.with_options(timeout=_READ_SECONDS).read(kind, id, output):
+                match event:
+                    case OutputValue():
+                        values.append(event)
+                    case OutputRetract():
+                        values = [one for one in values if one.attempt != event.attempt]
+                    case OutputReset():
+                        values.clear()
+        return [one.value for one in values]
+
     async def import_(self, lines: LineSource, **options: Unpack[ImportOptions]) -> ImportReport:
         """Creates or replaces the actors of an export, and sends them its messages. Overdue reminders fire.
 
@@ -159,8 +199,14 @@ class AsyncTestNode(ChannelClient):
         """Returns a hash of all that the nodes have done. The same seed and test give the same one."""
         return str((await self._channel.network.report())["fingerprint"])
 
+    def _on(self, channel: SimulatedChannel) -> Self:
+        other = copy.copy(self)
+        other._requests = Requests(channel, **self._requests.options)
+        return other
+
     async def _inspect(self, do: str, **fields: str) -> Item:
-        return await self._requests.make({"do": do, **fields}, "query")
+        # The holder of a call token could not make these calls.
+        return await Requests(self._channel, **self._requests.options).make({"do": do, **fields}, "query")
 
     async def _inject(self, fault: str, node: int, down_for: Duration) -> None:
         with self._simulation.exclusive():

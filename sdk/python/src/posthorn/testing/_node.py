@@ -1,15 +1,19 @@
 """The blocking test node."""
 
-from collections.abc import Callable, Iterable
+import copy
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import datetime
 from functools import partial
-from typing import ParamSpec, TypeVar, Unpack
+from typing import Any, ParamSpec, Self, TypeVar, Unpack
 
 from .._arguments import check_options
-from .._client.blocking import blocking
+from .._client.blocking import blocking, complete
 from .._client.client import Client
+from .._client.targets import AnyWorkflow
 from .._duration import datetime_of
+from .._output import Output
+from .._user import Via
 from ._async_node import AsyncTestNode
 from ._channel import SimulatedChannel
 from ._open_call import OpenCall
@@ -66,6 +70,22 @@ class TestNode(Client):
         """How often the node has crashed at the point of a `fail_at`."""
         return self._channel.network.fault_points_reached
 
+    def as_user(self, subject: str, *, claims: Mapping[str, Any] | None = None, via: Via = "token") -> Self:
+        """Returns the same node, whose calls come from this user. It checks no rules. A token's issuer is `guest`.
+
+        Example:
+            node.as_user("anna", claims={"role": "member"}).call(Chat.say, "lobby", text="hello")
+        """
+        return self._around(self._twin.as_user(subject, claims=claims, via=via))
+
+    def with_token(self, token: str) -> Self:
+        """Returns the same node, whose calls use a login with this call token. The node checks the token's rules."""
+        return self._around(self._twin.with_token(token))
+
+    def written(self, kind: type | AnyWorkflow, id: str, output: Output[T]) -> list[T]:
+        """Returns the kept values of an output, without retracted ones. Unless its run has ended, 100 ms pass."""
+        return complete(self._twin.written(kind, id, output))
+
     def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Runs a function beside the test, so that its calls stay open. The future's `result` lets time pass.
 
@@ -75,6 +95,11 @@ class TestNode(Client):
             assert reply.result() == 5
         """
         return OpenCall(self._channel.simulation, partial(function, *args, **kwargs))
+
+    def _around(self, twin: AsyncTestNode) -> Self:
+        other = copy.copy(self)
+        other._twin = twin
+        return other
 
     advance = blocking(AsyncTestNode.advance)
     sleep = blocking(AsyncTestNode.sleep)

@@ -11,11 +11,11 @@ from ._network import Network
 class PipeTransport:
     """Connects to one simulated node after another."""
 
-    def __init__(self, network: Network) -> None:
+    def __init__(self, network: Network, token: str | None = None) -> None:
         self.silence = Silence()
         self._network = network
         self._simulation = network.simulation
-        self._hello: Item = {}
+        self._hello: Item = {} if token is None else {"token": token}
         self._receiver: Receiver | None = None
         self._connection: Item | None = None
         self._is_welcome = False

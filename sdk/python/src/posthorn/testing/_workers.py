@@ -52,6 +52,9 @@ class _Worker(PipeTransport):
         task = self._tasks.get(item.get("grant"))
         if task is None:
             return
+        if item.get("what") == "write":
+            # The function goes on beside its writes.
+            return
         if item["t"] == "read":
             task.reads.add(item["id"])
         else:
