@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { type ActorLine, actor, connect, map } from 'posthorn';
 import type { Item } from '#internal/wire/items.js';
-import { RealNode } from './real-node.js';
+import { RealNode, until } from './real-node.js';
 import { type Plain, plain } from './scripted-node.js';
 import { listen, push } from './scripted-server.js';
 import { virtualNode } from './virtual-node.js';
@@ -203,6 +203,42 @@ test('an import sends only the unavailable lines again', async t => {
   assert.equal((await client.actors.import(['now', 'later', 'now'])).created, 3);
   assert.deepEqual(calls, [['now', 'later', 'now'], ['later'], ['later']]);
   await assert.rejects(client.actors.import(['now', 'never'], { timeout: 1000 }), /line 2 was not stored .*: busy/);
+});
+
+test('an import has three batches open, reports them in order, and holds one back that repeats an actor', async t => {
+  const calls: Plain[] = [];
+  const features = ['workflow-controls', 'release-0.5'];
+  const server = await listen(
+    t,
+    0,
+    item => calls.push(plain(item)),
+    () => ({ features }),
+  );
+  const client = await connect({ url: server.url });
+  t.after(() => client.close());
+  const answer = (at: number, outcome: string) => {
+    const results = calls[at]!.body.lines.map((_: string, n: number) => ({ outcome: n === 0 ? outcome : 'created' }));
+    push(server.sockets[0]!, { t: 'reply', id: calls[at]!.id, body: { results } });
+  };
+  const firstIds = async (count: number) => {
+    await until(() => calls.length >= count);
+    return calls.map(({ body }) => JSON.parse(body.lines[0]).actor.slice('account/'.length));
+  };
+  let readCount = 0;
+  function* lines() {
+    for (; readCount < 5000; readCount++) yield lineOf(readCount === 4999 ? 3000 : readCount, 1);
+  }
+  const report = client.actors.import(lines());
+  assert.deepEqual([await firstIds(3), readCount], [['0', '1000', '2000'], 4000]);
+  for (const at of [2, 1, 0]) answer(at, 'invalid');
+  await firstIds(4);
+  answer(3, 'unavailable');
+  assert.deepEqual((await firstIds(5)).slice(3), ['3000', '3000']);
+  answer(4, 'created');
+  await firstIds(6);
+  answer(5, 'created');
+  const { created, failed } = await report;
+  assert.deepEqual([created, failed.map(({ line }) => line)], [4997, [1, 1001, 2001]]);
 });
 
 test('an older node gets no request for stored states', async t => {
