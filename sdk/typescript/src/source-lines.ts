@@ -103,7 +103,10 @@ function locationOf(session: Session, code: UserFunction): Debugger.Location | u
 }
 
 /** Returns `file:line:column` of a position in a script, through its source map if it has one. */
-export function originalLine(url: string, { lineNumber, columnNumber = 0 }: Debugger.Location): string {
+export function originalLine(
+  url: string,
+  { lineNumber, columnNumber = 0 }: { lineNumber: number; columnNumber?: number | undefined },
+): string {
   const entry = findSourceMap(url)?.findEntry(lineNumber, columnNumber);
   if (!entry || !('originalSource' in entry)) return `${pathOf(url)}:${lineNumber + 1}:${columnNumber + 1}`;
   return `${pathOf(entry.originalSource)}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
