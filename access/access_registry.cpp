@@ -404,7 +404,7 @@ result<access_answer> access_registry::apply(const keep_unread& c, touched& out)
 }
 
 result<access_answer> access_registry::apply(const begin_passes& c, touched& out) {
-  if (!passes_->key().empty()) return access_answer::changed;
+  if (passes_->key().empty() == c.replaces) return access_answer::changed;
   auto next = *passes_;
   next.begin(c.key);
   passes_ = std::make_shared<const session_token_registry>(std::move(next));

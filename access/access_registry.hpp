@@ -194,6 +194,7 @@ struct keep_unread {
 // The node gives passes to browsers from now on, sealed with this key; if it has one already, that one stays.
 struct begin_passes {
   std::string key;
+  bool replaces = false;  // It takes the place of a key, if there is one. Only a standalone node sets this.
 };
 // Signs a user out everywhere, or in one browser.
 struct end_passes {

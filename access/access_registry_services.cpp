@@ -94,6 +94,8 @@ result<void> check_members_support(const kind_manifest& kind, const service_host
     return needs_upgrade("the updates and the option 'reuse' of the workflow " + in_quotes(kind.name));
   if (!host.supports_0_5 && (kind.has_tombstones || std::ranges::any_of(kind.indexes, is_list_name)))
     return needs_upgrade("the lists and tombstones of the kind " + in_quotes(kind.name));
+  if (!host.supports_0_5 && !kind.outputs.empty())
+    return needs_upgrade("the outputs of the kind " + in_quotes(kind.name));
   return {};
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "access/identity.hpp"
+#include "mailbox/message/calling_user.hpp"
 
 #include <algorithm>
 #include <string>
@@ -20,6 +21,12 @@ namespace posthorn {
 // `external` is null for a local user.
 [[nodiscard]] inline std::string account_name(std::string_view name, const identity* external) {
   return uses_registry(external) ? std::string{name} : external_account(name, external->spec().backend);
+}
+
+// Returns what handlers see of a user who is logged in: see mailbox/message/calling_user.hpp.
+[[nodiscard]] inline std::string user_text_of(const std::string& name, const identity* external) {
+  const bool is_local = external == nullptr || external->spec().backend == "internal";
+  return calling_user{name, is_local ? "local" : external->spec().backend}.text();
 }
 
 [[nodiscard]] inline bool is_external_account(std::string_view account) noexcept {

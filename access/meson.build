@@ -5,7 +5,7 @@ access_settings = {'include_directories': root_inc, 'dependencies': [mailbox_dep
 access = static_library('access',
   'access_registry.cpp', 'identity.cpp', 'limits.cpp', 'password.cpp', 'pattern.cpp', 'permissions.cpp', 'policy.cpp',
   'policy_index.cpp', 'quota.cpp', 'session_token.cpp', 'service_rights.cpp', 'shard_rule.cpp', 'user.cpp', 'user_accounts.cpp',
-  'service_schemas.cpp',
+  'service_schemas.cpp', 'call_token.cpp', 'output_rule.cpp',
   override_options: hot_code, cpp_pch: small_pch['json'], kwargs: access_settings)
 access_cold = static_library('access_cold',
   'access_registry_kinds.cpp', 'access_registry_records.cpp', 'group_record.cpp', 'json_term.cpp', 'policy_json.cpp',

@@ -178,6 +178,15 @@ kind_manifest read_kind_manifest(const json::value& value) {
   out.updates = read_message_map(from.object("updates"));
   out.indexes = read_name_set(from, "indexes");
   out.maps = read_name_set(from, "maps");
+  const auto outputs = from.object("outputs");
+  for (const auto& one : outputs.all()) {
+    const manifest_part output{one.value(),
+                               "the output " + in_quotes(shortened(one.key())) + " of " + from.place()};
+    auto& rule = out.outputs[std::string{one.key()}];
+    output.read_number("keep", rule.keep, 0, INT64_MAX);
+    output.read_number("sizeMax", rule.size_max, 0, INT64_MAX);
+    rule.schema = read_json_schema(output, "schema");
+  }
   for (const auto& one : from.array("subscriptions")) {
     const manifest_part source{one, "a subscription of " + from.place()};
     out.subscriptions.push_back({source.text_or_empty("exchange"), source.text_or_empty("pattern"),
@@ -242,7 +251,7 @@ void erase_defaults(json::value& schema) {  // NOLINT(misc-no-recursion)
 json::object without_schema_defaults(const service_manifest& manifest) {
   auto out = manifest_as_json(manifest);
   for (auto& kind : out["kinds"].as_array()) {
-    for (const char* const group : {"messages", "queries", "signals", "updates"}) {
+    for (const char* const group : {"messages", "queries", "signals", "updates", "outputs"}) {
       auto* const all = kind.as_object().if_contains(group);
       if (all == nullptr) continue;
       for (auto& message : all->as_object()) erase_defaults(message.value());
@@ -277,6 +286,12 @@ json::object kind_manifest_as_json(const kind_manifest& kind) {
   };
   for (const auto& name : kind.indexes) append("indexes", json_of_text(name));
   for (const auto& name : kind.maps) append("maps", json_of_text(name));
+  for (const auto& [name, rule] : kind.outputs) {
+    auto& one = out.emplace("outputs", json::object{}).first->value().get_object()[name].emplace_object();
+    if (rule.keep != 0) one["keep"] = rule.keep;
+    if (rule.size_max != output_rule{}.size_max) one["sizeMax"] = rule.size_max;
+    if (!rule.schema.empty()) one["schema"] = parse_json(rule.schema).value;
+  }
   for (const auto& source : kind.subscriptions) {
     json::object one;
     put_unless_empty(one, "exchange", source.exchange);

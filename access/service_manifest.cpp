@@ -80,6 +80,14 @@ result<void> check_entry_names(const kind_manifest& kind) {
         return refused(in_quotes(name.substr(1)) + " is both an index and a list");
     }
   }
+  for (const auto& [name, rule] : kind.outputs) {
+    if (auto checked = check_manifest_name("an output", name, entry_names); !checked) return checked;
+    if (auto checked = check_output_rule(name, rule); !checked) return checked;
+  }
+  if (kind.outputs.size() > output_rule::count_max)
+    return refused("it has more than " + std::to_string(output_rule::count_max) + " outputs");
+  if (kind.is_activity && !kind.outputs.empty())
+    return refused("an activity writes to the outputs of its run: declare them in the workflow");
   if (std::max({kind.indexes.size(), kind.maps.size(), kind.subscriptions.size()}) > manifest_list_max)
     return refused("it has more than " + std::to_string(manifest_list_max) +
                    " indexes, maps or subscriptions");

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "access/id_reuse.hpp"
+#include "access/output_rule.hpp"
 #include "access/shard_rule.hpp"
 #include "base/result.hpp"
 
@@ -74,6 +75,7 @@ struct kind_manifest {
   bool keeps_events = false, drops_handled_failures = false, has_json_changes = false;
   bool handles_untyped = false, handles_errors = false, has_worker_queue = false;
   bool has_tombstones = false;  // This one is for JSON, too.
+  output_rules outputs{};       // So is this one.
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 
   // Returns "actor", "workflow" or "activity".

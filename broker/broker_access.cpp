@@ -107,6 +107,9 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
     if (auto encrypted = encrypt_all_vhosts(out, touched, *keys_); !encrypted) return encrypted.error();
     if (offers_scram()) (void)out.on(begin_passes{new_pass_key()}, touched);
   }
+  // Tokens that were revoked after the backup must not work again.
+  if (recovered.is_restored && !settings_.others)
+    (void)out.on(begin_passes{new_pass_key(), /*replaces=*/true}, touched);
   if (touched.empty()) return out;
   std::vector<access_record> records;
   for (const auto& name : touched) records.push_back({name, out.record(name)});

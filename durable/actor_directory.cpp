@@ -10,6 +10,8 @@
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/poison_problems.hpp"
+#include "durable/live/live_hub.hpp"
+#include "durable/live/token_gate.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
 #include "durable/workflows/run_problems.hpp"
@@ -57,6 +59,7 @@ const std::shared_ptr<workers::worker_hub>& worker_hub_of(const node_context& no
   return node.actors->workers();
 }
 control::control_hub& controls_of(const node_context& node) noexcept { return node.actors->controls(); }
+change_filter& changes_of(const node_context& node) noexcept { return node.actors->watches().changes(); }
 permits::permit_keeper& permits_of(const node_context& node) noexcept { return node.actors->held_permits(); }
 const std::shared_ptr<crash_log>& crash_log_of(const node_context& node) noexcept {
   return node.actors->crashes();
@@ -124,6 +127,8 @@ void actor_registry::add_metrics(metrics_text& out) const {
   add_led_shards(*this, out);
   add_releases(node_.access->snapshot()->services(), out);
   workers_->add_metrics(out);
+  watches_->add_metrics(out);
+  tokens_->add_metrics(out);
   for (const auto& feature : control::builtin_features()) {
     if (feature.add_metrics != nullptr && has_kind(feature.kind)) feature.add_metrics(node_, out);
   }

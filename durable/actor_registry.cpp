@@ -17,6 +17,8 @@
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/live/live_hub.hpp"
+#include "durable/live/token_gate.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/timers/reminders.hpp"
@@ -116,6 +118,8 @@ actor_registry::actor_registry(node_context& node, const recovered_store& recove
       workers_{posthorn::workers::make_worker_hub(node)},
       controls_{std::make_unique<control::control_hub>(node)},
       permits_{permits::make_permit_keeper(node)},
+      watches_{live::make_live_hub(node)},
+      tokens_{std::make_shared<live::token_gate>(node)},
       messages_at_start_{recovered.actor_messages} {
   if (node.simulated == nullptr) watch_fatal_signals();
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
@@ -163,6 +167,12 @@ result<void> check_kind(const actor_kind& kind) {
     return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
   }
   if (auto checked = kind.check_handle(); !checked) return checked;
+  if (kind.outputs.size() > output_rule::count_max)
+    return refused("the kind '" + name + "' has more than " + std::to_string(output_rule::count_max) +
+                   " outputs");
+  for (const auto& [output, rule] : kind.outputs) {
+    if (auto checked = check_output_rule(output, rule); !checked) return checked;
+  }
   for (const auto& [index, indexer] : kind.indexes) {
     const bool is_list = is_list_name(index);
     const auto own = index.substr(is_list ? 1 : 0);

@@ -35,6 +35,10 @@ class activity_threads;
 class actor_owners;
 class run_gauges;
 struct key_epochs;
+namespace live {
+class live_hub;
+class token_gate;
+}  // namespace live
 
 class actor_registry final : public actor_directory,
                              public kind_table,
@@ -84,6 +88,8 @@ public:
     return workers_;
   }
   [[nodiscard]] control::control_hub& controls() const noexcept { return *controls_; }
+  [[nodiscard]] live::live_hub& watches() const noexcept { return *watches_; }
+  [[nodiscard]] live::token_gate& tokens() const noexcept { return *tokens_; }
   [[nodiscard]] permits::permit_keeper& held_permits() const noexcept { return *permits_; }
   [[nodiscard]] const kind_sweeps& sweeps() const noexcept { return *sweeps_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
@@ -237,6 +243,8 @@ private:
   std::shared_ptr<posthorn::workers::worker_hub> workers_;
   std::unique_ptr<control::control_hub> controls_;
   std::shared_ptr<permits::permit_keeper> permits_;
+  std::shared_ptr<live::live_hub> watches_;
+  std::shared_ptr<live::token_gate> tokens_;
   std::atomic<std::uint64_t> kinds_version_{0};
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 

@@ -4,6 +4,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
+#include "durable/live/live_hub.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/timers/reminders.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -46,6 +47,7 @@ void actor_registry::on_lead_ended(group_id group) {
     std::ranges::sort(
         ended, {}, [](const auto& port) -> const auto& { return port->origin->name; });
   for (const auto& port : ended) port->post(journal_lead_lost{});
+  watches_->on_lead_ended(group);
   reminders_->post(leads_changed{});
 }
 

@@ -9,6 +9,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/live/live_hub.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/timers/reminders.hpp"
 #include "durable/workers/dispatcher/worker_hub.hpp"
@@ -40,6 +41,7 @@ void log_service_changes(const node_context& node, const access_registry& before
 
 void actor_registry::start() {
   catalog_ = node_.access;
+  watches_->serve();
   node_.access->listen(this, [this] { follow_services(); });
   follow_services();
 }
@@ -50,6 +52,7 @@ void actor_registry::stop_services() {
   workers_->stop();
   permits_->stop();
   controls_->stop();
+  watches_->stop();
 }
 
 void actor_registry::follow_services() {
@@ -57,6 +60,7 @@ void actor_registry::follow_services() {
   const auto access = node_.access->snapshot();
   const auto before = std::exchange(followed_, access);
   follow_builtins(before.get(), *access);
+  watches_->on_catalog_changed();
   if (before && before->losses().count != access->losses().count) reminders_->post(leads_changed{});
   if (before && access->has_same_services(*before)) return;
   if (before) log_service_changes(node_, *before, *access);
@@ -116,6 +120,7 @@ void actor_registry::announce_kinds(const kind_map& changed, const ports& awake)
     port->post(arrived{});
   }
   for (const auto& [name, kind] : changed) wake_queues_of(*kind);
+  watches_->on_catalog_changed();
 }
 
 // The caller holds the lock. Returns the awake actors of these kinds.

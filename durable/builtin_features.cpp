@@ -5,12 +5,14 @@
 #include "durable/controls/schedules/schedule_feature.hpp"
 #include "durable/controls/search/search_feature.hpp"
 #include "durable/controls/states/state_feature.hpp"
+#include "durable/live/live_feature.hpp"
 
 namespace posthorn {
 
 const std::vector<control::builtin_feature>& control::builtin_features() {
   static const std::vector<builtin_feature> all{scheduling::schedule_feature(), permits::limit_feature(),
-                                                search::search_feature(), states::state_feature()};
+                                                search::search_feature(), states::state_feature(),
+                                                live::live_feature()};
   return all;
 }
 

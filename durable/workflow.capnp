@@ -189,3 +189,31 @@ struct Heartbeat {  # An entry of the map "heartbeats": the last one of a step.
   attempt @1 :UInt32;
   progress @2 :Text;  # JSON
 }
+
+# durable/outputs/output_log.hpp explains these three.
+
+struct OutputHead {
+  epoch @0 :UInt64;
+  next @1 :UInt64;  # The number of the next chunk.
+  size @2 :UInt64;  # Of all chunks, in bytes.
+  trimmedNumber @3 :UInt64;  # These three describe the newest chunk that a limit has erased.
+  trimmedTag @4 :UInt64;
+  trimmedCount @5 :UInt32;
+  hasTimer @6 :Bool;
+}
+
+struct OutputChunk {
+  tag @0 :UInt64;
+  at @1 :Int64;          # By the node's clock for durations.
+  attempt @2 :UInt64;    # 0: the values are final.
+  step @3 :UInt32;
+  count @4 :UInt32;      # Of its values. 0: it retracts those of the attempt.
+  continuations @5 :UInt64;
+  values @6 :Data;       # Each is one line of JSON.
+}
+
+struct OutputWriter {
+  token @0 :UInt64;
+  outputs @1 :List(Text);
+  attempts @2 :List(UInt64);  # Its number in each of these outputs.
+}

@@ -19,9 +19,10 @@ inline constexpr std::uint16_t usual_web_amqp_port = 15678;
   return protocol.starts_with("amqp") ? "amqp" : protocol;
 }
 
-// Returns the table of the settings that has such a listener. Workers connect only over WebSocket.
+// Returns the table of the settings that has such a listener. Workers and the holders of tokens connect only over WebSocket.
 [[nodiscard]] inline std::string settings_section(const std::string& protocol, bool is_websocket) {
-  return (is_websocket && protocol != "workers" ? "web_" : "") + listener_protocol(protocol);
+  return (is_websocket && protocol != "workers" && protocol != "tokens" ? "web_" : "") +
+         listener_protocol(protocol);
 }
 
 // Returns "amqp", "mqtt/ssl", "http/web-stomp" and so on.

@@ -2,7 +2,8 @@
 net = static_library('net',
   'connector.cpp', 'http_client.cpp', 'network.cpp', 'proxy_protocol.cpp', 'tls.cpp', 'tls_client.cpp', 'websocket.cpp',
   'http/authorization.cpp', 'http/compression.cpp', 'http/cross_origin.cpp', 'http/foreign_page.cpp', 'http/form.cpp', 'http/message.cpp',
-  'http/query.cpp', 'http/server.cpp', 'http/session.cpp', 'http/websocket_upgrade.cpp', 'http/connection_table.cpp',
+  'http/query.cpp', 'http/server.cpp', 'http/session.cpp', 'http/session_events.cpp',
+  'http/websocket_upgrade.cpp', 'http/connection_table.cpp',
   'io_threads.cpp',
   include_directories: root_inc, cpp_args: version_args, dependencies: [base_dep, openssl_dep, threads_dep],
   override_options: hot_code, cpp_pch: small_pch['json'])

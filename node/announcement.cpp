@@ -82,7 +82,8 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
   const auto stomp = announce_protocol("stomp", "STOMP  ", chosen.web_stomp_ws_path, doors.amqp, log);
   const auto kafka = announce_protocol("kafka", "Kafka  ", {}, doors.amqp, log);
   const auto zmtp = announce_protocol("zmtp", "ZeroMQ ", {}, doors.amqp, log);
-  const auto sdk = announce_protocol("workers", "SDK    ", {"/ws"}, doors.amqp, log);
+  const auto sdk = announce_protocol("workers", "SDK    ", {"/ws"}, doors.amqp, log) +
+                   announce_protocol("tokens", "Tokens ", {"/ws"}, doors.amqp, log);
   log.write(log_level::info, "the node is ready",
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},

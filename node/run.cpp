@@ -369,6 +369,11 @@ private:
     wanted.on_https = [this](net::transport from, const std::string& first, const asio::ip::address& client) {
       http_->serve(std::move(from), first, client);
     };
+    wanted.on_token_http = [this, origins = http::allowed_origins{wanted.protocols.back().allow_origins}](
+                               net::transport from, const std::string& first,
+                               const asio::ip::address& client) {
+      http_->serve_holder(std::move(from), first, client, origins);
+    };
     if (wanted.tls != amqp091::tls_settings{}) {
       if (const auto loaded = amqp091::tls_context::load(wanted.tls); !loaded) {
         return fail(exit_code::bad_config, loaded.error().text);

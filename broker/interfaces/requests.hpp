@@ -112,6 +112,9 @@ inline constexpr std::string_view conflict_type = "posthorn.conflict";
 inline constexpr std::string_view poll_type = "posthorn.poll";
 inline constexpr std::string_view pending_type = "posthorn.pending", unknown_type = "posthorn.unknown";
 
+// The body of an error reply ends with this character if its text is meant for the holder of a call token.
+inline constexpr char rejection_mark = ' ';
+
 // Cancels the run of a workflow, or the call of an activity that has the same sender and correlation id.
 inline constexpr std::string_view cancel_type = "posthorn.cancel";
 // Confirms that no attempt of a cancelled call is running or will start. Before it, `pending_type` may set another deadline.
@@ -119,6 +122,8 @@ inline constexpr std::string_view withdrawn_type = "posthorn.withdrawn";
 // An AMQP worker sends this type to its activity, and the activity to the run. The worker gets one of the next two.
 inline constexpr std::string_view heartbeat_type = "posthorn.heartbeat";
 inline constexpr std::string_view continue_type = "posthorn.continue", stop_type = "posthorn.stop";
+// An activity sends the values that an attempt has written to its run: see durable/outputs/attempt_output.hpp.
+inline constexpr std::string_view write_type = "posthorn.write";
 // Waits for the result of a run, like a repeated start, but never starts one.
 inline constexpr std::string_view join_type = "posthorn.join";
 inline constexpr std::string_view retry_type = "posthorn.retry";
@@ -149,6 +154,13 @@ inline constexpr std::string_view run_problem_index = "problem", compensation_fa
 inline constexpr std::string_view step_reply_type = "posthorn.reply";
 // The reminder of a step.
 inline constexpr std::string_view due_type = "posthorn.due";
+
+// A transient message whose correlation id starts with this evaluates a watch. It is always handled like a query.
+inline constexpr std::string_view watch_prefix = "posthorn.watch.";
+// Only such a message may have this type. It reads an output: {"output": NAME, "after"?: CURSOR}.
+inline constexpr std::string_view output_type = "posthorn.output";
+// Its reply has these headers (true) if the code has read the user, and if the run has ended.
+inline constexpr std::string_view personal_header = "x-personal", ended_header = "x-ended";
 
 // The correlation ids of an actor's `ask` start with this.
 inline constexpr std::string_view question_start = "ask-";

@@ -10,6 +10,8 @@
 #include "durable/calls/call_replies.hpp"
 #include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/crash_log.hpp"
+#include "durable/kinds/kind_table.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/stop_times.hpp"
 #include "mailbox/message/properties.hpp"
@@ -99,7 +101,7 @@ public:
     if (has_left) erase_records(call, asked, out);
     // An offer delays the next write of the actor's state.
     out.may_offer = call != nullptr && out.what == verdict::done && out.changed && !to_be_written_ &&
-                    asked.correlation.starts_with(requests::step_prefix);
+                    asked.correlation.starts_with(requests::step_prefix) && !has_written(*call);
     if (call != nullptr && out.what == verdict::failed && !out.is_last_attempt)
       delayed_.emplace(name_of_call(*call->request.message), message.at);
     if (when.box != nullptr && when.box->whole_count() == 1 && out.what == verdict::done) delayed_.clear();
@@ -115,6 +117,7 @@ public:
       one.second->attempts.update();
       return expiry_of(*one.second) <= when.now;
     });
+    if (auto sent_values = has_outputs_ ? send_outputs(sent, when) : std::nullopt) return sent_values;
     const auto unsaved = next_unsaved(when.now);
     return unsaved ? std::optional{store_progress(*unsaved, sent, when)} : std::nullopt;
   }
@@ -336,6 +339,8 @@ private:
                               ? call.last->take_progress(0)
                               : running_call::progress{0, stored_.progress_of(call.idempotency_key)};
     next->earlier_progress = next->last_progress.text;
+    next->output = output_for(call);
+    if (call.last && call.last->output) call.last->output->close();
     call.last = next;
     auto terms = call.attempts.begin(next, std::move(limit));
     if (workers_) return workers_->start(next, std::move(terms), kinds_version_);
@@ -387,6 +392,7 @@ private:
     if (call.is_skipped) throw turn_error{"the call was not started, because it had crashed a node before"};
     if (next.what == decision::type::reject) return turn.reject(next.reason);
     if (next.what != decision::type::succeed) throw turn_error{next.reason};
+    if (has_written(call)) send_part(turn, call.last->output->rest());
     try {
       call.last->reply(turn);
     } catch (const std::exception& why) {
@@ -552,6 +558,62 @@ private:
             had_other_leader ? epochs_->taken_over_at - offset + kind_->activity.time_limit.count() : 0};
   }
 
+  // --- outputs ---
+
+  [[nodiscard]] std::shared_ptr<outputs::attempt_output> output_for(const queued_call& call) {
+    const auto properties = call.request.message->properties();
+    const auto run = reply_to_of(properties).value_or("");
+    const auto workflow = requests::is_step(run, correlation_id_of(properties).value_or(""))
+                              ? kinds_of(node_).find_kind(kind_in_name(run))
+                              : nullptr;
+    if (!workflow || workflow->outputs.empty()) return nullptr;
+    has_outputs_ = true;
+    return outputs::make_attempt_output(
+        node_, *workflow,
+        {.follows_others = call.attempts.state.so_far().may_have_effect || call.request.attempts != 0,
+         .may_block = threads_ != nullptr,
+         .wake = [queue = port_.weak_from_this()] { wake_queue(queue); }});
+  }
+
+  // Its reply must then not overtake the values.
+  [[nodiscard]] static bool has_written(const queued_call& call) {
+    return call.last && call.last->output && call.last->output->is_used();
+  }
+
+  static void send_part(raw_turn& turn, const outputs::output_part& part) {
+    const auto body = json_text(part.json());
+    const auto run = turn.caller();
+    turn.post_raw(run.to,
+                  {std::string{requests::write_type}, std::as_bytes(std::span{body}), body_format::json},
+                  {run.correlation}, /*must_exist=*/false);
+  }
+
+  // Sends the next parts of all calls. Returns nullopt if there are none.
+  std::optional<answer> send_outputs(outgoing& sent, const occasion& when) {
+    bool has_sent = false;
+    for (const auto& [at, call] : held_) {
+      const auto part = call->last ? call->last->take_output() : std::nullopt;
+      if (!part) continue;
+      entries_.discard_turn();
+      outgoing own;
+      const auto out =
+          outside_of_turn({call->request, own, when}, [&part](raw_turn& turn) { send_part(turn, *part); });
+      if (out.what != verdict::done) {
+        cancel_reservations(own);
+        call->last->output->close(out.why);
+        call->last->finish({calls::attempt_end::type::failed, "its output cannot be sent: " + out.why},
+                           calls::attempt::code_state::running);
+        carrier().ask_to_stop(*call->last);
+        port_.post(arrived{});
+        continue;
+      }
+      sent.append(std::move(own));
+      unwritten_outputs_.push_back(call->last->output);
+      has_sent = true;
+    }
+    return has_sent ? std::optional{answer{}} : std::nullopt;
+  }
+
   // --- heartbeats ---
 
   // The last heartbeat of an attempt that has not succeeded is stored at once.
@@ -608,7 +670,8 @@ private:
   // True while the journal will wake the queue when it has its lease again.
   const std::shared_ptr<std::atomic<bool>> awaits_lease_ = std::make_shared<std::atomic<bool>>(false);
   const std::shared_ptr<std::atomic<bool>> is_woken_ = std::make_shared<std::atomic<bool>>(false);
-  bool has_warned_ = false;  // of progress that it cannot store
+  bool has_warned_ = false;   // of progress that it cannot store
+  bool has_outputs_ = false;  // A run with outputs has called it since it woke.
   bool is_closed_ = false;
 };
 

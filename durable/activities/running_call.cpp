@@ -2,6 +2,8 @@
 
 #include "broker/node_context.hpp"
 #include "durable/calls/call_heartbeat.hpp"
+#include "durable/outputs/attempt_output.hpp"
+#include "durable/turns/failures.hpp"
 
 namespace posthorn {
 
@@ -22,6 +24,14 @@ void running_call::on_heartbeat(std::optional<std::string_view> text) {
     if (is_unsaved.exchange(true)) return;
   }
   wake_queue(queue);
+}
+
+bool running_call::write(std::string_view name, std::string_view json) {
+  if (!output) throw permanent_failure{std::string{outputs::no_outputs_reason}};
+  const bool is_taken = output->write(name, json, stop.get_token());
+  // The code may now return before its work is complete.
+  if (!is_taken) can_notice_stop = true;
+  return is_taken;
 }
 
 running_call::progress running_call::take_progress(std::int64_t now) {

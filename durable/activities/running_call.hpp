@@ -28,6 +28,9 @@ struct running_call : calls::attempt, std::enable_shared_from_this<running_call>
   void on_heartbeat(std::optional<std::string_view> text);
   // Returns the last heartbeat, which then counts as stored.
   [[nodiscard]] progress take_progress(std::int64_t now);
+  // Appends a JSON value to an output of the run. It blocks while many values wait for the store. Returns false after a stop.
+  // Throws `permanent_failure` for a bad value or output. Any thread of the code may call it.
+  bool write(std::string_view name, std::string_view json);
 
   // fixed before the attempt starts
   delivery request;

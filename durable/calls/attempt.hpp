@@ -5,6 +5,7 @@
 #pragma once
 
 #include "durable/calls/call.hpp"
+#include "durable/outputs/attempt_output.hpp"
 
 #include <atomic>
 #include <memory>
@@ -39,11 +40,19 @@ public:
   // Returns null until the attempt has ended for its call.
   [[nodiscard]] const attempt_end* end() const noexcept { return has_end_ ? &end_ : nullptr; }
   [[nodiscard]] code_state code() const noexcept { return code_; }
+  // Returns the next part of what it has written. The values of an attempt that has failed are dropped.
+  [[nodiscard]] std::optional<outputs::output_part> take_output() const {
+    if (!output) return std::nullopt;
+    if (end() != nullptr && end()->what != attempt_end::type::done) output->close();
+    return output->take();
+  }
 
   std::uint64_t id = 0;  // The carrier may set it.
   // It is false if the code may return before its work is complete, once it was asked to stop.
   bool counts_after_stop = false;
   std::shared_ptr<permits::permit> permit{};  // It lasts as long as the code.
+  std::shared_ptr<outputs::attempt_output>
+      output{};  // It is null unless the call belongs to a run with outputs.
 
 private:
   static constexpr std::int64_t waiting = INT64_MIN, withdrawn = INT64_MIN + 1;

@@ -1,7 +1,8 @@
 // The handler of a durable actor's mailbox. These files implement it: durable_actor.cpp runs turns and queries,
 // durable_actor_workers.cpp waits for workers, durable_actor_records.cpp records replies,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, durable_actor_commands.cpp
-// forgets the actor and follows the node's orders, and durable_actor_states.cpp replaces its state.
+// forgets the actor and follows the node's orders, durable_actor_states.cpp replaces its state, and
+// durable_actor_live.cpp reads and stores outputs.
 // The queue of an activity extends this class.
 //
 // Threads   the actor's.
@@ -10,6 +11,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/handler/call_deadlines.hpp"
 #include "durable/handler/durable_actor.hpp"
+#include "durable/outputs/attempt_output.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/state/known_callers.hpp"
 #include "durable/state/known_senders.hpp"
@@ -46,11 +48,14 @@ public:
   void on_batch_taken() override {
     entries_.on_batch_taken();
     if (remote_) remote_->on_batch_taken();
+    outputs_under_way_ = std::exchange(unwritten_outputs_, {});
   }
   void on_batch_written() override {
     entries_.on_batch_written();
     if (remote_) remote_->on_batch_written();
+    for (const auto& one : std::exchange(outputs_under_way_, {})) one->on_stored();
   }
+  bool store_outputs(outgoing& to, std::int64_t now) override;
   [[nodiscard]] remote_turns* remote() const override { return remote_.get(); }
   [[nodiscard]] local_calls* functions() const override { return functions_.calls.get(); }
   bool update_kind() override;
@@ -93,6 +98,8 @@ protected:
   answer with_own_turn(request& asked, const std::function<void(raw_turn&)>& work);
   answer commit(const request& asked, raw_turn& turn, bool has_changed_directly);
   void derive(raw_turn& turn);
+  // Throws what the query throws.
+  void run_query(raw_turn& turn, std::string_view type, bool is_watched);
   [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
                                           const occasion& when);
   [[nodiscard]] bool wants_snapshot() const;
@@ -170,6 +177,9 @@ protected:
   [[nodiscard]] answer cannot_start() const;
   [[nodiscard]] answer not_ready(const remote_turns::readiness& values) const;
 
+  // --- durable_actor_live.cpp ---
+  void read_output(raw_turn& turn);
+
   // fixed after construction
   node_context& node_;
   queue_port& port_;  // of its mailbox
@@ -204,6 +214,8 @@ protected:
   std::uint64_t kinds_version_ = UINT64_MAX;  // of the registry, when `kind_` was looked up
   std::unique_ptr<remote_turns> remote_;      // null unless workers run the code
   local_call_slot functions_;
+  // These attempts have a part in the open batch, and in the one that is being written.
+  std::vector<std::shared_ptr<outputs::attempt_output>> unwritten_outputs_, outputs_under_way_;
 };
 
 }  // namespace posthorn

@@ -29,6 +29,13 @@ namespace {
 // would, and keeps the actor's count of turns exact.
 constexpr std::size_t rewritten_size_max = 1024;
 
+// Only the node sends these. Whoever may write to an exchange or a router must not read outputs by way of it.
+bool is_watch(const envelope& message, std::string_view actor) {
+  return !message.persistent() &&
+         correlation_id_of(message.properties()).value_or("").starts_with(requests::watch_prefix) &&
+         message.exchange().empty() && message.routing_key() == actor;
+}
+
 // Lets others see which message has its turn.
 class turn_mark {
 public:
@@ -336,7 +343,7 @@ bool actor_handler::is_query(const envelope& message) const {
   if (kind_->queries.empty() && !remote_ && message.persistent()) return false;
   const auto type = text_property(message.properties(), property::type).value_or("");
   // A poll must not wait behind a turn that waits for a worker.
-  if (type != requests::poll_type) return kind_->is_query(type);
+  if (type != requests::poll_type) return kind_->is_query(type) || is_watch(message, name_);
   return remote_ || requests::options::of(message.properties()).received;
 }
 
@@ -352,6 +359,7 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   auto parts = parts_for(*where, message, sent, when);
   parts.trace = trace ? &*trace : nullptr;
   parts.is_unstored = true;
+  const bool is_watched = parts.is_watched = is_watch(*query, name_);
   node_turn turn{parts};
   const auto type = text_property(query->properties(), property::type).value_or("");
   if (type == requests::poll_type) return answer_poll(turn);
@@ -362,24 +370,46 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
       crashes_->file_for_signals(),          port_.described, type_name, *query, {},
       crashes_->find_key(node_.store.keys())};
   auto failure = crashes_->find_poison(handling, 0);
+  bool is_rejected = false, is_unanswered = false;
   if (!failure) {
     try {
       const message_in_progress in_case_of_crash{handling};
-      state_owner() != nullptr ? remote_->run_query(turn)
-                               : (*kind_->find_handler(type))(turn, query->body(), turn.format());
+      run_query(turn, type, is_watched);
     } catch (const unreadable_message& e) {
       failure = e.what();
+      is_rejected = true;
     } catch (const permanent_failure& e) {
       failure = e.what();
+      is_rejected = true;
+    } catch (const turn_postponed& e) {
+      failure = e.what();
+      is_unanswered = true;
     } catch (...) {
       failure = current_exception_text();
     }
     crashes_->note_handled(handling);
   }
-  figures_.on_query(failure.has_value());
-  if (!failure) return;
-  span.failed(*failure);
-  turn.reply_error(*failure);
+  if (type != requests::output_type) figures_.on_query(failure.has_value());
+  if (failure) span.failed(*failure);
+  constexpr auto way = raw_turn::reply_way::now;
+  if (is_watched && is_unanswered) {
+    turn.reply_status(turn.caller(), requests::unknown_type, way);
+  } else if (failure && is_rejected) {
+    turn.reply_rejection(turn.caller(), *failure, way);
+  } else if (failure) {
+    turn.reply_error(*failure);
+  }
+  if (is_watched) turn.send_watch_reply(has_run_ended_);
+}
+
+void actor_handler::run_query(raw_turn& turn, std::string_view type, bool is_watched) {
+  if (is_watched && type == requests::output_type) return read_output(turn);
+  if (is_watched && !kind_->is_query(type)) {
+    turn.mark_not_found();
+    throw turn_error{"the kind '" + kind_->name + "' has no query '" + readable_type(type) + "'"};
+  }
+  state_owner() != nullptr ? remote_->run_query(turn)
+                           : (*kind_->find_handler(type))(turn, turn.message().body(), turn.format());
 }
 
 std::size_t actor_handler::turns_at_once() const {

@@ -2,6 +2,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/handler/actor_handler.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/state/actor_erasure.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/reminder_marks.hpp"
@@ -58,6 +59,9 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   entries_.erase_prefix({actor_entry::index_tag});
   if (!kind_->is_workflow) entries_.erase_prefix({actor_entry::row_tag});
   entries_.erase_prefix({actor_entry::map_tag});
+  // A release may have removed the kind's outputs.
+  if (!kind_->outputs.empty() || !entries_.page({actor_entry::output_tag}, {}, 1).empty())
+    entries_.erase_prefix({actor_entry::output_tag});
   if (!kind_->is_workflow) entries_.erase_prefix({reminder_marks::entry_tag});
   entries_.commit_turn(sent.writes);
   // Nothing would erase these replies once the actor has no more turns.
@@ -107,6 +111,9 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   if (order.what == verb::republish) return republish({message, sent, when});
   if (order.what == verb::find_family) return find_family({message, sent, when});
   if (order.what == verb::erase) return erase({message, sent, when});
+  if (order.what == verb::expire_outputs)
+    return exists() ? outside_of_turn({message, sent, when}, outputs::expire_outputs)
+                    : end_if_unborn(sent, when);
   if (order.what == verb::expire_keys) {
     replies_.erase_expired(sent.writes, when.now);
     return end_if_unborn(sent, when);

@@ -51,9 +51,9 @@ message_handler::answer actor_handler::take_remote(const delivery& message, outg
                                                    const occasion& when) {
   const auto order = order_text::in(*message.message);
   using verb = order_text::verb;
-  if (order &&
-      (order->what == verb::refresh || order->what == verb::check_queue_waits ||
-       order->what == verb::check_all_waits || (order->what >= verb::put && order->what != verb::erase)))
+  if (order && (order->what == verb::refresh || order->what == verb::check_queue_waits ||
+                order->what == verb::check_all_waits ||
+                (order->what >= verb::put && order->what <= verb::find_family)))
     return take_order(*order, message, sent, when);
   if (!order && is_kind_removed_) return {.what = verdict::pending, .why = {}, .changed = false};
   was_asked_ = was_asked_ || !order;

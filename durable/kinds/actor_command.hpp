@@ -34,11 +34,12 @@ struct order_text {
     check_all_waits = 6,
     continue_check = 7,
     // These never go through a mailbox.
-    put = 8,           // stores a `state_change`
-    migrate = 9,       // stores the state in the kind's version
-    republish = 10,    // sends the state to the change feed
-    find_family = 11,  // reads the parent and the children of a run
-    erase = 12,        // forgets the actor, removes its messages, and empties its recorded replies
+    put = 8,              // stores a `state_change`
+    migrate = 9,          // stores the state in the kind's version
+    republish = 10,       // sends the state to the change feed
+    find_family = 11,     // reads the parent and the children of a run
+    erase = 12,           // forgets the actor, removes its messages, and empties its recorded replies
+    expire_outputs = 13,  // A timer sends it when values of an output are too old.
   };
   verb what = verb::refresh;
   std::chrono::milliseconds idle_time{0};

@@ -7,6 +7,7 @@
 // Threads     handlers run in the actor's own handlers, one at a time for each actor, on any of the node's threads.
 #pragma once
 
+#include "access/output_rule.hpp"
 #include "access/shard_rule.hpp"
 #include "actors/supervisor_rules.hpp"
 #include "base/hook.hpp"
@@ -187,6 +188,7 @@ struct actor_kind {
   bool is_strict = false;                            // see docs/services/strict.md
   std::map<std::string, std::string> promised{};     // the type ids that its handle lists, with their names
   std::shared_ptr<const std::vector<hook>> hooks{};  // those of its service; null if there are none
+  output_rules outputs{};
 
   // Returns `refused` if it lacks a handler for one of these.
   [[nodiscard]] result<void> check_handle() const;

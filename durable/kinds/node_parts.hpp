@@ -10,6 +10,7 @@
 
 namespace posthorn {
 
+class change_filter;
 class crash_log;
 class failed_attempts;
 class kind_sweeps;
@@ -28,6 +29,7 @@ class worker_hub;
 
 [[nodiscard]] const std::shared_ptr<workers::worker_hub>& worker_hub_of(const node_context& node) noexcept;
 [[nodiscard]] control::control_hub& controls_of(const node_context& node) noexcept;
+[[nodiscard]] change_filter& changes_of(const node_context& node) noexcept;
 [[nodiscard]] permits::permit_keeper& permits_of(const node_context& node) noexcept;
 [[nodiscard]] const std::shared_ptr<crash_log>& crash_log_of(const node_context& node) noexcept;
 [[nodiscard]] failed_attempts& step_failures_of(const node_context& node) noexcept;

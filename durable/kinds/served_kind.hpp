@@ -19,6 +19,8 @@ struct served_kind {
   std::set<std::string, std::less<>> other_types{};
   // The structs of a kind in Cap'n Proto: those of `release`, and then those of the others, the newest first.
   std::vector<shared_schemas> schemas{};
+  // The outputs of all stored releases. Runs that stay with an earlier release still write to its outputs.
+  output_rules other_outputs{};
   friend bool operator==(const served_kind&, const served_kind&) = default;
 };
 

@@ -328,7 +328,8 @@ sent_message raw_test_node::send_raw(std::string_view to, const typed_message& m
   if (!correlation.empty()) properties.correlation_id = std::string{correlation};
   std::string encoded;
   encode_properties(properties, encoded);
-  return clerk_->publish(make_envelope("", to, std::as_bytes(std::span{encoded}), true, m.body));
+  return clerk_->publish(
+      make_envelope("", to, std::as_bytes(std::span{encoded}), true, m.body, {}, source_of_user(user_text_)));
 }
 
 std::shared_ptr<probe_state> raw_test_node::probe_named(std::string_view name) {

@@ -13,6 +13,7 @@
 #include "durable/kinds/router_definition.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/turn.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <chrono>
@@ -140,6 +141,8 @@ public:
   [[nodiscard]] const std::vector<std::string>& trace() const noexcept { return simulation_.trace(); }
   // This number is equal for runs in which the same things happened in the same order. It needs no `keep_trace`.
   [[nodiscard]] std::uint64_t fingerprint() const noexcept { return simulation_.fingerprint(); }
+  // Later messages of the test come from this user, as from a client. With nullopt, they come from no user.
+  void act_as(const std::optional<calling_user>& user) { user_text_ = user ? user->text() : ""; }
 
 protected:
   // Like `advance`, but stops as soon as the node is idle and `is_done` returns true.
@@ -200,6 +203,7 @@ private:
 
   test_settings settings_;
   bool own_directory_ = false;
+  std::string user_text_;
   simulation simulation_;
   std::vector<std::shared_ptr<const actor_kind>> kinds_;
   std::vector<std::function<void(posthorn::broker&)>> at_start_;

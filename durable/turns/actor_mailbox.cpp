@@ -4,6 +4,7 @@
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "durable/kinds/actor_host.hpp"
+#include "durable/kinds/change_filter.hpp"
 #include "durable/kinds/kind_share.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
@@ -122,6 +123,12 @@ private:
     if (turns_.remote() != nullptr) [[unlikely]]
       after_remote_turns(now);
     (void)turns_.poll_functions(fx());
+    if (!writer_.is_finishing() && turns_.handler().store_outputs(next_, now)) [[unlikely]] {
+      box_.demand_batch();
+      last_turn_in_ = batches_taken_ + 1;  // A reader may see these values.
+      port_.write_due = held_until_ = 0;
+      is_write_held_ = false;
+    }
     dispatch(now);  // dead letters, and messages for the next turns
     take_urgent(now);
     hold_back_noted();
@@ -262,6 +269,8 @@ private:
     if (std::exchange(is_creation_due_, false)) writer_.create_actor_next();
     turns_.on_batch_taken();
     ++batches_taken_;
+    is_changing_ =
+        !next_.writes.states.empty() || !next_.writes.entries.empty() || !next_.writes.events.empty();
     if (!next_.writes.timers.empty()) timers_under_way_ = reminders_of(node_).announce(next_.writes.timers);
     return std::exchange(next_, {});
   }
@@ -543,6 +552,7 @@ private:
     timers_under_way_.reset();
     batches_written_ = batches_taken_;
     turns_.handler().on_batch_written();
+    if (std::exchange(is_changing_, false)) changes_of(node_).on_changed(origin_.name);
     mailbox_actor::handle(message);
   }
   // The next leader tells of the actor's problems, if it has them, too.
@@ -578,6 +588,7 @@ private:
       scheduled_ != nullptr && !turns_.handler().uses_workers() && !turns_.handler().prepares();
   bool is_creation_due_ = false;  // a message has come, and `queue_port::first_write` may still wait
   bool is_outdated_ = false;      // its handler has to be replaced
+  bool is_changing_ = false;      // The batch that is being written may change what a query returns.
   bool has_served_ = false;       // it has had a turn, a query or an order since it woke
 };
 

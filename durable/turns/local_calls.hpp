@@ -10,6 +10,10 @@
 #include <memory>
 #include <vector>
 
+namespace posthorn::outputs {
+struct due_part;
+}
+
 namespace posthorn {
 
 class activity_threads;
@@ -24,6 +28,8 @@ public:
 
   // Takes the reports of the threads. Returns the parked messages that come again.
   [[nodiscard]] virtual std::vector<sequence_range> poll() = 0;
+  // Adds what the attempts of a run's functions have written.
+  virtual void collect_outputs(std::vector<outputs::due_part>& to) = 0;
   // Follows each message.
   virtual void on_taken(const message_handler::answer& how) = 0;
   // Gives up all attempts for good.

@@ -89,6 +89,8 @@ public:
   // Like a turn without a message, for a handler that `prepares`. It cannot fail. Returns nullopt if nothing is due.
   virtual std::optional<answer> take_due_work(outgoing&, const occasion&) { return std::nullopt; }
   [[nodiscard]] virtual std::optional<std::int64_t> next_work_due() const { return std::nullopt; }
+  // Stores what the functions of a run have written to its outputs. It needs no turn. Returns true if `to` has to be written.
+  virtual bool store_outputs(outgoing& /*to*/, std::int64_t /*now*/) { return false; }
   // Returns true if it ignores a repeated reply to a step.
   [[nodiscard]] virtual bool accepts_offers() const { return false; }
   // Returns the number of running calls that have stored a heartbeat.

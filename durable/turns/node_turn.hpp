@@ -57,6 +57,8 @@ public:
   [[nodiscard]] const std::map<std::string, envelope_ptr, std::less<>>& deferred_replies() const noexcept {
     return deferred_replies_;
   }
+  // The evaluation of a watch sends only its last reply, and only with this call.
+  void send_watch_reply(bool has_ended);
 
 private:
   // Returns false if the reply has to go through the actor's mailbox.
@@ -70,6 +72,7 @@ private:
   [[nodiscard]] std::string ask_prefix() const override;
   void send_question(const std::string& id, std::string_view to, const typed_message& question,
                      std::chrono::milliseconds within, const typed_message* late) override;
+  void append_output(std::string_view output, std::string_view json) override;
   void on_stash() override;
   void on_forget() override;
 
@@ -82,6 +85,7 @@ private:
 
   parts p_;
   const recent_replies* own_records_ = nullptr;
+  envelope_ptr watch_reply_;
   std::map<std::string, envelope_ptr, std::less<>> deferred_replies_;
 };
 

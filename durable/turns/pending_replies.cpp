@@ -32,8 +32,11 @@ void pending_replies::reject_receipts(publish_batch& publishes) {
   queries receipts{0, publishes.from, {}};
   std::erase_if(publishes.messages, [&receipts](const arrival& one) {
     const auto properties = one.message->properties();
-    const bool is_receipt = text_property(properties, property::type) == requests::poll_type &&
-                            requests::options::of(properties).received;
+    // The node repeats the evaluation of a watch.
+    const bool is_receipt = (text_property(properties, property::type) == requests::poll_type &&
+                             requests::options::of(properties).received) ||
+                            (!one.message->persistent() &&
+                             correlation_id_of(properties).value_or("").starts_with(requests::watch_prefix));
     if (is_receipt) receipts.messages.push_back(one);
     return is_receipt;
   });

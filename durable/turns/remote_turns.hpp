@@ -12,6 +12,10 @@
 #include "durable/turns/turn.hpp"
 #include "persist/tables/actor_records.hpp"
 
+namespace posthorn::outputs {
+struct due_part;
+}
+
 namespace posthorn {
 
 // A turn throws this if it has to wait. It is no std::exception, so that no handler of errors takes it.
@@ -89,6 +93,8 @@ public:
   // If this has a value after `run`, the turn ends as if it had thrown that. The frequent waits take this way,
   // because their exceptions cost a quarter of the node's CPU time for a run.
   [[nodiscard]] virtual std::optional<turn_waits> wait_of_turn() const { return std::nullopt; }
+  // Adds what the attempts of a run's functions have written.
+  virtual void collect_outputs(std::vector<outputs::due_part>& /*to*/) {}
   // Follows each message and each command to forget, whether or not it needed a turn.
   virtual void on_taken(const delivery& message, const message_handler::answer& how) = 0;
   // Ends the grant of the turns, because the actor restarts or its messages went back to the mailbox.

@@ -117,6 +117,18 @@ std::string raw_turn::traceparent() const {
   return trace ? trace->traceparent() : "";
 }
 
+std::optional<calling_user> raw_turn::user() const {
+  mark_user_read();
+  return calling_user::parse(user_of(message()));
+}
+
+void raw_turn::write_raw(std::string_view output, std::string_view json) {
+  const auto& kind = facts_.kind;
+  if (const auto why = problem_of_write(kind.name, kind.outputs, output, json); !why.empty())
+    throw turn_error{why};
+  append_output(output, json);
+}
+
 body_format raw_turn::format() const { return body_format_of(message()); }
 
 body_format body_format_of(const envelope& message) {

@@ -19,6 +19,7 @@
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/call_options.hpp"
 #include "durable/turns/failures.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/reply_address.hpp"
 #include "mailbox/queue/delivery.hpp"
 
@@ -100,6 +101,7 @@ public:
     const key_epochs* epochs = nullptr;
     std::span<const std::string> open_questions{};  // their correlation ids
     local_call_slot* functions = nullptr;
+    bool is_watched = false;  // The query evaluates a watch: see `node_turn::send_watch_reply`.
   };
   struct event {
     std::string type;
@@ -142,6 +144,11 @@ public:
   [[nodiscard]] std::optional<std::string_view> correlation_id() const;
   // Returns the W3C trace context that the turn continues, or an empty string.
   [[nodiscard]] std::string traceparent() const;
+  // Returns the user who has sent the message. Only the calls of an SDK and of HTTP have one.
+  [[nodiscard]] std::optional<calling_user> user() const;
+  // Returns true if the handler has asked for the user, so that its reply may differ between users.
+  [[nodiscard]] bool has_read_user() const noexcept { return has_read_user_; }
+  void mark_user_read() const noexcept { has_read_user_ = true; }
 
   // To an actor ("kind/id") or a queue.
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
@@ -179,7 +186,9 @@ public:
   // Replies with one of the types in broker/interfaces/requests.hpp, whose body is an empty object.
   void reply_status(const reply_address& caller, std::string_view type, reply_way way);
   void reply_error(const reply_address& caller, std::string_view why, reply_way way);
-  // Like `reply_error`, but tells the step of a workflow that its request has had no effect.
+  // Like `reply_error`, for a text that the application has written for its caller. The holder of a call token sees no other.
+  void reply_rejection(const reply_address& caller, std::string_view why, reply_way way);
+  // Like `reply_rejection`, but tells the step of a workflow that its request has had no effect.
   void reply_refusal(const reply_address& caller, std::string_view why, reply_way way);
   // Marks the error replies of this turn: they say that the actor does not exist.
   void mark_not_found() noexcept { is_not_found_ = true; }
@@ -224,7 +233,7 @@ public:
   // The message goes to the dead letters, and nothing else comes of the turn.
   void reject(std::string why = "the actor rejected it");
 
-  // The actor's state, reminders, timers, events, maps and index values are erased with this turn.
+  // The actor's state, reminders, timers, events, maps, outputs and index values are erased with this turn.
   void forget();
   // Returns false for an actor that has had no turn yet, or none since it was forgotten.
   [[nodiscard]] bool exists() const noexcept { return facts_.exists; }
@@ -246,6 +255,9 @@ public:
   virtual void map_put(std::string_view map, std::string_view key, const typed_message& value) = 0;
   virtual void map_erase(std::string_view map, std::string_view key) = 0;
   virtual void map_clear(std::string_view map) = 0;
+
+  // Appends a JSON value to one of the kind's outputs.
+  void write_raw(std::string_view output, std::string_view json);
 
   // Lasts while the actor is awake, and is not stored. A failed turn may have changed it.
   [[nodiscard]] std::shared_ptr<void>& memory() const { return *context().memory; }
@@ -344,6 +356,7 @@ private:
   [[nodiscard]] virtual std::string ask_prefix() const = 0;
   virtual void send_question(const std::string& id, std::string_view to, const typed_message& question,
                              std::chrono::milliseconds within, const typed_message* late) = 0;
+  virtual void append_output(std::string_view output, std::string_view json) = 0;
   virtual void on_stash() = 0;
   virtual void on_forget() = 0;
 
@@ -360,6 +373,7 @@ private:
   std::vector<event> events_;
   std::vector<run_event> run_events_;
   bool retries_stopped_ = false;
+  mutable bool has_read_user_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
 };
 

@@ -14,6 +14,7 @@
 #include "durable/turns/node_turn.hpp"
 #include "durable/turns/translation.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/with_header.hpp"
 
 #include <boost/json/serialize.hpp>
 
@@ -23,6 +24,18 @@ namespace {
 
 // The rest of a correlation id with `requests::key_prefix` is one of these letters, and the key.
 constexpr char json_letter = 'j', capnp_letter = 'c';
+
+// The holder of a call token sends each request with a key. Other callers get the same bytes as from version 0.4.
+std::string rejection_body(const envelope& request, const reply_address& caller, std::string_view why,
+                           raw_turn::reply_way way) {
+  auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+  // Holders may also share the evaluation of another user's watch.
+  if (way == raw_turn::reply_way::now
+          ? is_token_holder(user_of(request)) || caller.correlation.starts_with(requests::watch_prefix)
+          : caller.correlation.starts_with(requests::key_prefix))
+    text += requests::rejection_mark;
+  return text;
+}
 
 }  // namespace
 
@@ -110,7 +123,17 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
            {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
   if (way == reply_way::now && !first_reply_) first_reply_ = message;
   if (way == reply_way::sent && is_for_client) served_callers_.push_back(to);
+  if (p_.is_watched) return void(watch_reply_ = std::move(message));
   if (!to.empty()) send_reply(std::move(message), to);
+}
+
+void node_turn::send_watch_reply(bool has_ended) {
+  if (!watch_reply_) reply_status(caller(), requests::done_type, reply_way::now);
+  if (!watch_reply_) return;
+  auto out = watch_reply_;
+  if (has_read_user()) out = with_header(out, requests::personal_header, field_value::of_bool(true));
+  if (has_ended) out = with_header(out, requests::ended_header, field_value::of_bool(true));
+  send_reply(out, out->routing_key());
 }
 
 bool node_turn::reply_to_recorded(const reply_address& own, const typed_message& m) {
@@ -147,9 +170,14 @@ void raw_turn::reply_error(const reply_address& caller, std::string_view why, re
   reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
 }
 
+void raw_turn::reply_rejection(const reply_address& caller, std::string_view why, reply_way way) {
+  const auto text = rejection_body(message(), caller, why, way);
+  reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
+}
+
 void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
   if ((way == reply_way::now && !context().key.empty()) || !requests::is_step(caller.to, caller.correlation))
-    return reply_error(caller, why, way);
+    return reply_rejection(caller, why, way);
   const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
   const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};
   post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},

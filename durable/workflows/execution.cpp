@@ -7,6 +7,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/portable_exceptions.hpp"
+#include "durable/workflows/run_senders.hpp"
 
 #include <algorithm>
 
@@ -88,6 +89,7 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   next_ = 1;
   turn_at_ = now;
   take_rules_of(history_.front());
+  starter_ = user_in_sender(history_.front().spec.receiver);
   check_recorded_value(history_.front());
   if (auto note = history_.size() == 1 && history_.front().note.empty() ? new_note(history_.front()) : "";
       !note.empty())

@@ -102,6 +102,8 @@ public:
   // Destructors call these, so they do not throw `run_stopped`. The run stops when the code next waits or returns.
 
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
+  // Returns the user text of whoever has started the run, which may be empty.
+  [[nodiscard]] const std::string& starter() const noexcept { return starter_; }
   // The time of the event that has last resumed the code. It is the same in each replay.
   [[nodiscard]] std::int64_t now() const noexcept { return now_; }
   // Records a step that has no outcome.
@@ -248,6 +250,7 @@ private:
   std::vector<std::weak_ptr<condition_wait>> conditions_;
   value_ptr progress_, continuation_;
   std::string stop_reason_;
+  std::string starter_;
   std::exception_ptr traced_;  // `frames_` are those of this exception.
   std::string frames_;
   std::shared_ptr<function_table> functions_;

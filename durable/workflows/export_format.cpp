@@ -5,6 +5,7 @@
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "durable/workflows/run_senders.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -71,6 +72,7 @@ json::object exported_entry(const history_entry& entry) {
     if (spec.result_type != 0) out["resultTypeId"] = std::to_string(spec.result_type);
   }
   set("note", entry.note);
+  set("user", std::string{user_of_entry(entry)});
   set("resumesLosers", entry.resumes_losers);
   set("repeat", is_end ? entry.outcome.is_repeat : spec.is_repeat);
   if (const auto& carried = is_end ? entry.outcome.result : spec.input) export_value(*carried, out);
@@ -185,6 +187,7 @@ history_entry imported_entry(const export_fields& from) {
     out.outcome.is_repeat = from.flag("repeat");
     out.is_closing = from.flag("closing");
   }
+  set_user_of_entry(out, from.text("user"));
   return out;
 }
 

@@ -13,6 +13,7 @@
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
+#include "durable/workflows/step_outputs.hpp"
 
 #include <algorithm>
 
@@ -78,6 +79,10 @@ public:
     }
     std::ranges::sort(unparked_, {}, &sequence_range::first);
     return std::exchange(unparked_, {});
+  }
+
+  void collect_outputs(std::vector<outputs::due_part>& to) override {
+    for (const auto& [id, own] : functions_) collect_step_output(id, own.writer.get(), to);
   }
 
   void on_taken(const message_handler::answer& how) override {
@@ -161,6 +166,12 @@ public:
     if (threads_) threads_->start_threads();
     note_end(own);
     own.last = next;
+    next->output =
+        outputs::make_attempt_output(node_, now_.turn->context().kind,
+                                     {.follows_others = own.attempts.state.so_far().may_have_effect,
+                                      .may_block = threads_ != nullptr,
+                                      .wake = waker()});
+    own.set_writer(next);
     own.is_end_counted = false;
     (void)own.attempts.begin(next, std::move(limit));
     threads_ ? threads_->start(next) : run_without_threads(next);

@@ -14,6 +14,7 @@
 #include "durable/workflows/local_functions.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
+#include "durable/workflows/step_outputs.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <algorithm>
@@ -148,6 +149,11 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
     return std::nullopt;
   }
   const bool is_last = next.what >= type::succeed;
+  if (next.what != type::succeed) {
+    outputs::settle_step(turn_, {step, run_.continuations}, /*keeps_values=*/false);
+  } else if (call.writer && call.writer->output->is_used()) {
+    store_step_output(turn_, history_, id, call.writer->output->rest());
+  }
   if (next.what == type::succeed ||
       (is_last && (!attempts.state.has_open_ends() || spec.kind == step_kind::compensate))) {
     steps_.mark_settled(step);

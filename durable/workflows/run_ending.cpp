@@ -5,6 +5,7 @@
 #include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/joined_reason.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/retry_plan.hpp"
@@ -331,6 +332,9 @@ void run_turn::rewrite_history(std::vector<history_entry> entries) {
   history_.clear();
   run_.nonce = random_id(turn_.context().node);
   const auto steps = states_of(entries);
+  outputs::discard_steps(turn_, [&](const outputs::chunk_origin& of) {
+    return of.continuations == run_.continuations && (of.step > steps.size() || steps[of.step - 1].is_open());
+  });
   for (auto& entry : entries) {
     // Only a message that was never sent has a late entry without an outcome.
     const auto* const step = entry.step == 0 ? nullptr : &steps.at(entry.step - 1);
@@ -354,6 +358,9 @@ bool run_turn::restart() {
   auto entries = history_.read();
   if (run_.restart == run_restart::anew) {
     if (run_.next_input) history_.forget_first_input();
+    outputs::discard_steps(turn_, [this](const outputs::chunk_origin& of) {
+      return run_.next_input || of.continuations == run_.continuations;
+    });
     begin_history(run_.next_input ? run_.next_input : entries.front().spec.input);
   } else if (run_.restart == run_restart::reset) {
     cut_history(entries);

@@ -6,6 +6,7 @@
 
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/calls/open_call.hpp"
+#include "durable/outputs/attempt_output.hpp"
 #include "durable/workflows/run_code.hpp"
 
 namespace posthorn::workflows {
@@ -17,17 +18,23 @@ struct step_state;
 struct function_call {
   function_call(node_context& node, calls::carrier& by, const calls::record& earlier)
       : attempts{node, by, earlier} {}
-  virtual ~function_call() = default;
+  virtual ~function_call() { set_writer(nullptr); }
   function_call(const function_call&) = delete;
   function_call& operator=(const function_call&) = delete;
 
   // Call it only after an attempt has succeeded.
   [[nodiscard]] virtual value_ptr result() const = 0;
+  // What the attempt before it still writes is dropped.
+  void set_writer(std::shared_ptr<calls::attempt> next) {
+    if (writer) writer->output->close();
+    writer = next && next->output ? std::move(next) : nullptr;
+  }
 
   calls::open_call attempts;
   std::string stop_reason{};                  // is set if a replay has not reached the function
   std::optional<call_heartbeat> heartbeat{};  // the last one
   bool is_result_in_order = false;            // its message follows all that came before the result
+  std::shared_ptr<calls::attempt> writer{};   // the last attempt, if it has an output
 };
 
 class function_host {

@@ -45,6 +45,8 @@ std::optional<run_link> link_to_sender(const raw_turn& turn, std::string_view ro
                                        const std::string& sender) {
   if (sender.empty()) return std::nullopt;
   if (sender.front() == actor_sender) return link_to_actor(turn, role, sender.substr(1));
+  if (const auto user = calling_user::parse(user_in_sender(sender)))
+    return run_link{role, "client", user->subject};
   return run_link{role, sender.front() == exchange_sender ? "exchange" : "client", sender.substr(1)};
 }
 

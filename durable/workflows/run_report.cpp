@@ -225,6 +225,10 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["progress"] = shown_value(kind, run.progress);
   out["steps"] = std::move(steps);
   add_heartbeats(turn, run, out);
+  if (!kind.outputs.empty()) {
+    auto& names = out["outputs"].emplace_array();
+    for (const auto& [name, rule] : kind.outputs) names.emplace_back(name);
+  }
   if (number_field(fields, "links", 0) != 0) add_run_links(turn, history, all, out);
   out["next"] = last < run.step_count ? json::value(last) : json::value(nullptr);
   return json_text(out);

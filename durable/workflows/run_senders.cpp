@@ -2,6 +2,7 @@
 
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/node_context.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "mailbox/message/properties.hpp"
@@ -23,6 +24,8 @@ bool names_an_actor(const raw_turn& turn, std::string_view name) {
 
 std::string sender_of_message(const raw_turn& turn) {
   const auto& message = turn.message();
+  if (const auto user = user_of(message); !user.empty() && turn.context().node.members_support_0_5())
+    return sender_of_user(user);
   if (const auto user = user_id_of(message.properties())) return client_sender + std::string{*user};
   if (const auto user = name_in_header(message.properties(), sending_user_header); !user.empty())
     return client_sender + user.substr(0, envelope::name_size_max);
@@ -33,6 +36,20 @@ std::string sender_of_message(const raw_turn& turn) {
     return actor_sender + name;
   if (!message.exchange().empty()) return exchange_sender + std::string{message.exchange()};
   return {client_sender};
+}
+
+std::string_view user_of_entry(const history_entry& entry) noexcept {
+  if (entry.what == history_entry::event::begun) return user_in_sender(entry.spec.receiver);
+  return entry.outcome.result ? user_in_sender(entry.outcome.result->sender) : std::string_view{};
+}
+
+void set_user_of_entry(history_entry& entry, std::string_view user_text) {
+  if (user_text.empty()) return;
+  if (entry.what == history_entry::event::begun) entry.spec.receiver = sender_of_user(user_text);
+  if (!entry.outcome.result) return;
+  auto copy = std::make_shared<value>(*entry.outcome.result);
+  copy->sender = sender_of_user(user_text);
+  entry.outcome.result = std::move(copy);
 }
 
 }  // namespace posthorn::workflows

@@ -1,9 +1,13 @@
-// Says who has sent a message to a run. The text is stored, and is only for operators: a client can claim to be an actor.
+// Says who has sent a message to a run. The text is stored. The code sees only a user, because a client can claim to be an
+// actor.
 //
 // Threads   the handler's.
 #pragma once
 
+#include "durable/workflows/step.hpp"
+
 #include <string>
+#include <string_view>
 
 namespace posthorn {
 class raw_turn;
@@ -13,7 +17,19 @@ namespace posthorn::workflows {
 
 // A sender is one of these letters and a name. The name of a client is that of its user, or empty.
 inline constexpr char actor_sender = 'a', exchange_sender = 'x', client_sender = 'c';
+// This letter is followed by a user text (mailbox/message/calling_user.hpp).
+inline constexpr char user_sender = 'u';
 
 [[nodiscard]] std::string sender_of_message(const raw_turn& turn);
+// Returns the user text, which is empty if the sender is no user.
+[[nodiscard]] inline std::string_view user_in_sender(std::string_view sender) noexcept {
+  return sender.starts_with(user_sender) ? sender.substr(1) : std::string_view{};
+}
+[[nodiscard]] inline std::string sender_of_user(std::string_view user_text) {
+  return user_text.empty() ? std::string{} : user_sender + std::string{user_text};
+}
+// These two get and set the user text of a `begun` entry, and of the end of a signal or an update.
+[[nodiscard]] std::string_view user_of_entry(const history_entry& entry) noexcept;
+void set_user_of_entry(history_entry& entry, std::string_view user_text);
 
 }  // namespace posthorn::workflows

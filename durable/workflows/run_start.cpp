@@ -5,6 +5,7 @@
 #include "broker/node_context.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/state/actor_entries.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/start_request.hpp"
@@ -124,6 +125,7 @@ bool run_turn::replace_run() {
   history_.signals.clear();
   history_.updates.clear();
   history_.forget_first_input();
+  if (!turn_.context().kind.outputs.empty()) turn_.context().entries->erase_prefix({actor_entry::output_tag});
   turn_.cancel_reminder(run_reminder);
   turn_.memory().reset();
   // Children of the old run can tell the new one from it.

@@ -8,6 +8,7 @@
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_table.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/stop_times.hpp"
@@ -214,6 +215,8 @@ void run_steps::end(history_entry entry) {
   if (omitted_.erase(entry.step) != 0) return history_.append(entry);
   const auto& spec = entry.spec;
   const auto how = entry.outcome.end;
+  if (spec.kind == step_kind::call || spec.kind == step_kind::function || spec.kind == step_kind::compensate)
+    outputs::settle_step(turn_, {entry.step, history_.record.continuations}, how == step_end::done);
   const bool was_due = how == step_end::timed_out || (spec.kind == step_kind::sleep && how == step_end::done);
   if (spec.has_deadline() && !was_due) turn_.cancel_reminder(reminder_of(entry.step));
   if (history_.unsent.erase(entry.step)) {

@@ -15,7 +15,9 @@
 #include "durable/turns/local_calls.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "durable/workflows/function_calls.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
+#include "durable/workflows/step_outputs.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -172,7 +174,9 @@ void run_turn::begin_history(value_ptr input, std::uint64_t key_seed) {
   run_.nonce = random_id_in_turn(turn_.context().node);
   run_.key_state = key_seed;
   history_.append(
-      {.at = event_time(), .spec = {.input = std::move(input)}, .resumes_losers = turn_.supports_sagas()});
+      {.at = event_time(),
+       .spec = {.input = std::move(input), .receiver = sender_of_user(user_in_sender(run_.starter))},
+       .resumes_losers = turn_.supports_sagas()});
 }
 
 void run_turn::on_reply() {
@@ -182,7 +186,7 @@ void run_turn::on_reply() {
       permits::leave(turn_, offer->limit, turn_.correlation_id().value_or(""));
     return stop_reason(turn_).empty() ? turn_.forget() : void();
   }
-  if (take_heartbeat(turn_, run_)) return;
+  if (take_heartbeat(turn_, run_) || take_step_output(turn_, history_)) return;
   auto correlation = turn_.correlation_id().value_or("");
   const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
   if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
@@ -378,6 +382,15 @@ void run_turn::continue_as_new(value_ptr input) {
   turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
 }
 
+void run_turn::write_output(history_entry& start) {
+  const auto input = std::exchange(start.spec.input, nullptr);
+  const std::string_view json{reinterpret_cast<const char*>(input->body.data()), input->body.size()};
+  const auto& kind = turn_.context().kind;
+  if (const auto why = problem_of_write(kind.name, kind.outputs, start.spec.name, json); !why.empty())
+    stop_without_code(why);
+  outputs::write_final(turn_, start.spec.name, json, {start.step, run_.continuations});
+}
+
 void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
   std::set<std::uint32_t> ended;
   for (const auto& entry : entries) {
@@ -394,6 +407,7 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
       if (turn_.context().node.members_support_0_5()) history_.append(entry);
       continue;
     }
+    if (entry.spec.kind == step_kind::write) write_output(entry);
     const auto time_of_code = entry.at;
     steps_.address(entry);
     // The code has computed a deadline from this time, and a replay must compute the same.

@@ -105,6 +105,8 @@ private:
   // Carries out what the code has done, and delivers up to `events_max` events that wait. It may leave the turn waiting.
   void advance(run_code& code, unsigned events_max = events_per_turn);
   void carry_out(run_code& code, std::vector<history_entry> entries);
+  // Moves the value of the step to its output.
+  void write_output(history_entry& start);
   void on_resend();
   void on_late_reply(const history_entry& closing, bool is_overdue);
   void forget_if_due();

@@ -52,6 +52,8 @@ enum class step_kind : std::uint8_t {
   answer = 13,
   // It stays open until the run is cancelled. Its end starts the clean-up code.
   on_cancel = 14,
+  // It appends its input to an output, and is over then. The history does not keep the input.
+  write = 15,
 };
 struct step_traits {
   std::string_view name;
@@ -61,7 +63,7 @@ struct step_traits {
 };
 
 // By `step_kind`.
-inline constexpr std::array<step_traits, 15> step_table{{{"ask", true, true},
+inline constexpr std::array<step_traits, 16> step_table{{{"ask", true, true},
                                                          {"call", true, true, true},
                                                          {"child", true, true, true},
                                                          {"sleep", true, true},
@@ -75,7 +77,8 @@ inline constexpr std::array<step_traits, 15> step_table{{{"ask", true, true},
                                                          {"function", true, true, true},
                                                          {"update", true, true},
                                                          {"answer"},
-                                                         {"on_cancel", true}}};
+                                                         {"on_cancel", true},
+                                                         {"write"}}};
 
 [[nodiscard]] constexpr step_traits traits_of(step_kind kind) noexcept {
   const auto index = static_cast<std::size_t>(kind);
@@ -120,7 +123,8 @@ struct step_spec {
   // The run sets these three when it starts the step.
   std::uint64_t call_id = 0;    // makes the idempotency key of a call or a compensation; 0: none
   std::int64_t started_at = 0;  // the time of its `started` entry
-  std::string receiver{};  // the queue of an activity, which a split would change; the name given to a child
+  std::string receiver{};  // the queue of an activity, which a split would change; the name given to a child;
+                           // in `begun`, the sender who has started the run, if that is a user
   std::uint32_t function_step = 0;  // the step at which the code has given the function; 0: it is a message
   std::uint32_t undoes = 0;         // the step on whose outcome this compensation depends; 0: none
   bool has_undo = false;            // such a compensation depends on this step

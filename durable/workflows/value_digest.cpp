@@ -72,7 +72,7 @@ std::uint64_t hash_with_bytes(std::uint64_t hash, std::string_view bytes) {
 std::uint32_t digest_of(const step_spec& spec) {
   // The words of a refusal may change. A function comes with the digest of its arguments.
   if (!spec.input) return spec.kind == step_kind::answer ? UINT32_MAX : spec.digest;
-  if (records_value(spec.kind)) return 0;
+  if (records_value(spec.kind) || spec.kind == step_kind::write) return 0;
   auto hash = content_hash(*spec.input);
   if (!spec.routing_key.empty()) hash = hash_with_bytes(hash, spec.routing_key);
   return std::max(static_cast<std::uint32_t>(hash), std::uint32_t{1});

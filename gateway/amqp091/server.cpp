@@ -48,6 +48,7 @@ gateway::server_settings core_settings_of(const server_settings& given) {
           .proxy_trusted = given.proxy_trusted,
           .on_http = given.on_http,
           .on_https = given.on_https,
+          .on_token_http = given.on_token_http,
           .closed_because = given.closed_because,
           .anonymous_login_user = given.anonymous_login_user,
           .anonymous_login_pass = given.anonymous_login_pass};

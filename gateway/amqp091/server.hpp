@@ -68,6 +68,7 @@ struct server_settings {
   std::vector<gateway::protocol_entry> protocols{};  // served beside AMQP 0-9-1
   std::string anonymous_login_user = "guest";        // for local clients without credentials; empty: none
   std::string anonymous_login_pass = "guest";        // the password of that user
+  https_handler on_token_http{};                     // See `gateway::server_settings`.
 };
 
 class server final : public gateway::server {

@@ -116,6 +116,8 @@ struct protocol_traits {
   // Connections keep their buffers between events. Otherwise they borrow the I/O thread's, and an idle one has none.
   bool keeps_buffers = false;
   bool is_binary_only = false;  // A WebSocket text frame closes the connection.
+  bool serves_token_http =
+      false;  // Its own ports pass other HTTP requests to `server_settings::on_token_http`.
 };
 
 // One protocol of a server, and what its connections share.

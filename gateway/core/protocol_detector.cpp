@@ -164,6 +164,8 @@ void protocol_detector::on_http() {
     const auto request = http::parse_websocket_upgrade(head);
     if (request && upgrade(*request, head.size())) return;
   }
+  if (role_.only != nullptr && role_.only->traits.serves_token_http && server_.settings.on_token_http)
+    return pass_to_http();
   if (role_.only != nullptr) {
     return refuse_request(may_upgrade ? "400 Bad Request" : "404 Not Found",
                           "this port serves only " + role_.only->traits.title + " over WebSocket, at " +
@@ -279,7 +281,9 @@ void protocol_detector::pass_to_http() {
   auto asker = from_.address.value_or(neighbour_);
   if (asker.is_loopback() && !from_.is_local) asker = {};
   auto octets = std::exchange(octets_, {});
-  if (bytes_.is_encrypted())
+  if (role_.only != nullptr)
+    server_.settings.on_token_http(std::move(bytes_), std::move(octets), to_asio(asker));
+  else if (bytes_.is_encrypted())
     server_.settings.on_https(std::move(bytes_), std::move(octets), to_asio(asker));
   else
     server_.settings.on_http(std::move(bytes_).release_plain(), std::move(octets), to_asio(asker));

@@ -68,7 +68,8 @@ struct server_settings {
   std::vector<amqp091::network> proxy_trusted{};  // whose headers of the PROXY protocol are believed
   http_handler on_http{};
   https_handler on_https{};
-  std::string closed_because{};  // Unless it is empty, every client is refused with this text.
+  https_handler on_token_http{};  // It also gets the clients without TLS.
+  std::string closed_because{};   // Unless it is empty, every client is refused with this text.
   // Clients on this machine that give no credentials log in with these. An empty user forbids that.
   std::string anonymous_login_user = "guest", anonymous_login_pass = "guest";
 };

@@ -40,26 +40,28 @@ envelope_ptr repetition_of(const node_context& node, const topology& where, cons
   return kind && kind->is_query(type_property_of(*request)) ? request : workers::poll_for_reply(*request);
 }
 
-// A run records who has sent it a message. All other receivers get no user.
+// A run on a member of version 0.4 records its sender from this header.
 std::string_view user_for_run(const node_context& node, const user* who, const workers::item& call) {
   const auto to = workers::fields{call}.text_or("to");
-  if (who == nullptr || to.find('/') == std::string_view::npos) return {};
+  if (who == nullptr || node.members_support_0_5() || to.find('/') == std::string_view::npos) return {};
   const bool is_run = is_workflow_kind(node, kind_in_name(to)).value_or(false);
   return is_run ? std::string_view{who->name} : std::string_view{};
 }
 
 }  // namespace
 
-calling::calling(gateway::connection& client, item_output& out, actor_searches& searches, bool wants_reasons)
+calling::calling(gateway::connection& client, item_output& out, actor_searches& searches, const caller& by)
     : client_{client},
       session_{client.session()},
       channel_{session_.channel()},
       node_{client.server().node.context()},
       out_{out},
       searches_{searches},
-      account_{session_.account()},
-      wants_reasons_{wants_reasons},
-      opened_at_{node_.now()} {
+      account_{by.account},
+      user_text_{by.user_text},
+      wants_reasons_{by.wants_reasons},
+      is_stranger_{by.is_stranger},
+      opened_at_{by.opened_at} {
   channel_.confirming = channel_.explains_rejections = true;
   session_.consume_replies(channel_, "replies");
   channel_.replies->size_max = replies_size_max;
@@ -67,8 +69,6 @@ calling::calling(gateway::connection& client, item_output& out, actor_searches& 
 
 bool calling::receive(const workers::item& call) {
   const workers::fields given{call};
-  if (given.text("t") != "call")
-    throw workers::invalid_item{"a connection without a manifest can send only 'call' items and tokens"};
   const auto id = given.number("id");
   if (!leaves_because_.empty()) return true;
   try {
@@ -113,7 +113,8 @@ bool calling::is_blocked_by_alarm(const workers::item& call) {
                                                : alarm_passage_of(node_, session_.snapshot(),
                                                                   given.text_or("to"), given.text_or("type"));
   // The steps of a worker end the backlog that may have caused a memory alarm.
-  if (given.flag("fromWorker") && may_serve()) passage = std::max(passage, alarm_passage::memory);
+  if (given.flag("fromWorker") && !is_stranger_ && may_serve())
+    passage = std::max(passage, alarm_passage::memory);
   return !passes_alarm(alarm, passage);
 }
 
@@ -188,8 +189,8 @@ void calling::start_request(std::int64_t id, const workers::item& call,
   const auto within = workers::fields{call}.number_or("within");
   const auto number = channel_.published.last() + 1;
   const auto sender = user_for_run(node_, session_.permissions().who(), call);
-  open_request request{id, workers::envelope_of_call(
-                               call, {account_, channel_.replies->address, std::to_string(number), sender})};
+  open_request request{id, workers::envelope_of_call(call, {account_, channel_.replies->address,
+                                                            std::to_string(number), sender, user_text_})};
   if (const workers::fields given{call}; given.has("deadline")) {
     auto limited = with_deadline(node_, session_.snapshot(), request.message,
                                  received_at.value_or(node_.clock.date()) + given.number("deadline"),
@@ -212,7 +213,8 @@ void calling::start_request(std::int64_t id, const workers::item& call,
 
 void calling::start_send(std::int64_t id, const workers::item& call) {
   const workers::call_origin from{.account = account_,
-                                  .user = user_for_run(node_, session_.permissions().who(), call)};
+                                  .user = user_for_run(node_, session_.permissions().who(), call),
+                                  .user_text = user_text_};
   auto message = workers::envelope_of_call(call, from);
   if (workers::fields{call}.has("key") && !check_actor_rights(*message) && is_known_conflict(node_, *message))
     return out_.send(workers::conflict_item(id));
@@ -466,6 +468,8 @@ void calling::on_outage(bool must_leave) {
   if (sends_.empty() && !leaves_because_.empty()) leave();
 }
 
-void calling::leave() { out_.close(leaves_because_, /*may_retry=*/true); }
+void calling::leave() {
+  out_.close(is_stranger_ ? "this node is not available now" : leaves_because_, /*may_retry=*/true);
+}
 
 }  // namespace posthorn::worker_gateway

@@ -29,11 +29,16 @@ namespace posthorn::worker_gateway {
 
 class calling {
 public:
-  calling(gateway::connection& client, item_output& out, actor_searches& searches,
-          bool wants_reasons = false);
+  struct caller {
+    std::string account, user_text;
+    bool wants_reasons = false;
+    bool is_stranger = false;  // It holds a call token.
+    std::int64_t opened_at = 0;
+  };
 
-  // Returns false if the input is stalled, and the call has to be offered again. Throws `invalid_item` if the
-  // item is not a call with an id.
+  calling(gateway::connection& client, item_output& out, actor_searches& searches, const caller& by);
+
+  // Returns false if the input is stalled, and the call has to be offered again.
   [[nodiscard]] bool receive(const workers::item& call);
   void on_reply(const envelope& message);
   void on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected);
@@ -108,8 +113,8 @@ private:
   node_context& node_;
   item_output& out_;
   actor_searches& searches_;
-  const std::string account_;
-  const bool wants_reasons_;
+  const std::string account_, user_text_;
+  const bool wants_reasons_, is_stranger_;
   const std::int64_t opened_at_;
 
   request_map requests_;                                  // by their numbers

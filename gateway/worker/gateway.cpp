@@ -12,11 +12,12 @@ public:
   explicit sdk_gateway(settings config) : config_{config} {}
 
   [[nodiscard]] gateway::protocol_traits traits() const override {
-    return {.name = "workers",
-            .title = "Posthorn SDK",
+    return {.name = config_.takes_only_tokens ? "tokens" : "workers",
+            .title = config_.takes_only_tokens ? "call tokens" : "Posthorn SDK",
             .detected_as = gateway::spoken::workers,
             .subprotocols = {"posthorn.v1"},
-            .is_binary_only = true};
+            .is_binary_only = true,
+            .serves_token_http = config_.takes_only_tokens};
   }
   void on_started(gateway::server_context& server) override {
     if (config_.debug) server.node.context().actors->workers()->lift_timeouts();

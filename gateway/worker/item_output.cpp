@@ -14,7 +14,8 @@ std::size_t bodies_size(const workers::item& of) noexcept {
 void item_output::add(const workers::item& next) {
   constexpr std::size_t shared_frame_size_max = std::size_t{256} << 10;
   if (!frame_.empty() && frame_.size() + bodies_size(next) > shared_frame_size_max) end_frame();
-  frame_.add(next);
+  const auto other = filter ? filter(next) : std::nullopt;
+  frame_.add(other ? *other : next);
 }
 
 void item_output::send(const workers::item& next) {

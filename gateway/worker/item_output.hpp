@@ -25,6 +25,9 @@ public:
   void close(const std::string& why, bool may_retry);
   void fail(const std::string& why, bool may_retry);
 
+  // It may return another item in place of the one that is added. It may be null.
+  std::function<std::optional<workers::item>(const workers::item&)> filter;
+
 private:
   gateway::connection& client_;
   workers::frame_builder frame_;

@@ -1,8 +1,11 @@
 #include "gateway/worker/session.hpp"
 
+#include "access/account_name.hpp"
 #include "access/token_shape.hpp"
 #include "actors/woken_together.hpp"
 #include "base/json_text.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/wait_reasons.hpp"
 
 #include <algorithm>
 
@@ -70,6 +73,9 @@ bool session::read_frame(std::string_view input) {
     if (*size == 0 && input.size() >= gateway::size_before_login_max)
       throw workers::invalid_item{"the first frame is too large: send the manifest as a body"};
   }
+  if (guard_ && (*size == 0 ? input.size() : *size) > live::holder_limits::message_size_max)
+    throw workers::invalid_item{"a frame of this connection may have " +
+                                std::to_string(live::holder_limits::message_size_max) + " bytes"};
   if (*size == 0) return false;
   frame_size_ = *size;
   items_ = reader_.take();
@@ -87,11 +93,38 @@ bool session::handle_items() {
   if (serving_) serving_->receive(std::exchange(items_, {}));
   while (handled_count_ < items_.size()) {
     if (client_.is_congested()) client_.stall();
-    if (client_.is_stalled() || !calling_->receive(items_[handled_count_])) return false;
+    if (client_.is_stalled() || !handle_call(items_[handled_count_])) return false;
     if (++handled_count_ < items_.size() && client_.should_pause()) return false;
   }
   std::vector<workers::item>{}.swap(items_);
   return true;
+}
+
+bool session::handle_call(const workers::item& call) {
+  const workers::fields given{call};
+  if (given.text("t") == "cancel") {
+    if (polling_->cancel(given.number("id")) && guard_) guard_->release(given.number("id"));
+    return true;
+  }
+  if (given.text("t") != "call")
+    throw workers::invalid_item{
+        "a connection without a manifest can send only 'call' and 'cancel' items, and tokens"};
+  const auto id = given.number("id");
+  if (guard_ && !std::exchange(is_call_admitted_, false) && !guard_->admit(id, call)) return true;
+  if (live::is_poll_call(call)) {
+    try {
+      polling_->start(id, call, caller_.user_text);
+    } catch (const workers::invalid_item& wrong) {
+      out_.send(workers::reply_item(id, workers::call_error::invalid, wrong.what()));
+    }
+    return true;
+  }
+  if (!calling_) {
+    calling_ = std::make_unique<calling>(client_, out_, searches_, caller_);
+    if (client_.server().node.context().others != nullptr) watch_outage();
+  }
+  is_call_admitted_ = !calling_->receive(call);
+  return !is_call_admitted_;
 }
 
 // --- the start ----------------------------------------------------------------------------------------------------
@@ -104,9 +137,35 @@ void session::log_in(const workers::item& hello) {
         std::max<std::int64_t>(0, client_.server().node.context().now() - given.number("uptime"));
   const gateway::open_request wanted{
       .vhost = "/", .protocol = "SDK 1", .properties = properties_of_hello(given)};
-  client_.session().log_in(login_of_hello(given, client_),
-                           [this, wanted](broker::login verdict) { open(verdict, wanted); });
   is_waiting_ = true;
+  const auto login = takes_only_tokens_ || is_call_token(given.text_or("token"))
+                         ? take_call_token(hello)
+                         : login_of_hello(given, client_);
+  if (login)
+    client_.session().log_in(*login, [this, wanted](broker::login verdict) { open(verdict, wanted); });
+}
+
+std::optional<gateway::login_request> session::take_call_token(const workers::item& hello) {
+  const workers::fields given{hello};
+  auto& gate = client_.server().node.context().actors->tokens();
+  auto holder = gate.check(given.text_or("token"), client_.is_from_loopback());
+  if (!holder || given.has("manifest")) {
+    out_.close("the login was refused: " + (holder ? "a call token does not allow a worker to serve"
+                                            : is_call_token(given.text_or("token"))
+                                                ? std::string{live::bad_token_reason}
+                                                : "this port takes only call tokens"),
+               /*may_retry=*/false);
+    return std::nullopt;
+  }
+  auto slot = gate.admit(*holder, live::token_holder::use::connection);
+  if (!slot) {
+    out_.close(std::string{live::holder_limits::reason}, /*may_retry=*/true);
+    return std::nullopt;
+  }
+  gateway::login_request out{
+      .by = gateway::login_by::verified, .user = holder->token.issuer, .mechanism = "CALL-TOKEN"};
+  guard_ = std::make_unique<holder_guard>(client_, out_, std::move(holder), std::move(slot));
+  return out;
 }
 
 void session::open(broker::login verdict, const gateway::open_request& wanted) {
@@ -119,34 +178,52 @@ void session::open(broker::login verdict, const gateway::open_request& wanted) {
         "the login was refused: the credentials are missing, wrong, or not valid from this address",
         /*may_retry=*/false);
   if (const auto no = client_.session().open(wanted))
-    return out_.fail(no->text, no->why != gateway::open_refusal::kind::access_refused);
+    return out_.fail(guard_ ? "the login was refused: this node cannot take it" : no->text,
+                     no->why != gateway::open_refusal::kind::access_refused);
   arm_timer();
 }
 
 void session::greet(const workers::item& hello) {
   auto info = workers::read_hello(hello);
   if (!info.manifest) {
-    calling_.emplace(client_, out_, searches_, names_feature(hello, "wait-reasons"));
+    const auto& own = client_.session();
+    caller_ = guard_ ? calling::caller{guard_->holder().account, guard_->holder().user_text, false, true}
+                     : calling::caller{own.account(), user_text_of(own.user(), own.external().get()),
+                                       names_feature(hello, "wait-reasons")};
+    caller_.opened_at = client_.server().node.context().now();
+    polling_.emplace(client_, out_);
     return welcome(0);
   }
   info.user = client_.session().user();
   info.address = client_.peer();
   info.started_at = process_started_at_;
   is_waiting_ = true;
-  serving_.emplace(client_, out_, tree_, std::move(info), silence_max_).start([this](workers::worker_id id) {
-    welcome(id);
-  });
+  serving_ = std::make_unique<serving>(client_, out_, tree_, std::move(info), silence_max_);
+  serving_->start([this](workers::worker_id id) { welcome(id); });
 }
 
 void session::welcome(workers::worker_id id) {
   is_waiting_ = false;
   auto greeting = workers::welcome_item(client_.server().node.node_name(), id, silence_max_);
   greeting.head["features"].as_array().emplace_back(deadlines_feature);
+  if (guard_) greeting.head["frameMax"] = greeting.head["bodyMax"] = live::holder_limits::message_size_max;
   if (is_debugging_) greeting.head["debug"] = true;
   add_expiry(greeting, "tokenExpiresIn");
   out_.add(greeting);
   out_.end_frame();
-  if (client_.server().node.context().others != nullptr) watch_outage();
+  if (client_.server().node.context().others == nullptr) return;
+  serving_ ? watch_outage() : leave_in_outage();
+}
+
+// A watch would stay stale here. The check comes with the heartbeats, so that an idle watcher needs no other timer.
+void session::leave_in_outage() {
+  using outage_kind = node_context::outage_kind;
+  const auto& node = client_.server().node.context();
+  const auto outage = node.outage.load();
+  if (outage == outage_kind::none) has_seen_healthy_node_ = true;
+  if (outage != outage_kind::none && has_seen_healthy_node_ &&
+      (!polling_->empty() || (outage == outage_kind::disk_hangs && !calling_)))
+    out_.close(guard_ ? "this node is not available now" : outage_reason(node), /*may_retry=*/true);
 }
 
 // Every SDK tries its next URL when a connection ends. One that comes back has no better node, and stays for as long
@@ -223,6 +300,8 @@ void session::on_timer() {
     return out_.fail("the client was silent for " + std::to_string(silence_max_.count()) +
                          " ms (workers.silence_timeout): a handler may have blocked its process",
                      /*may_retry=*/true);
+  if (polling_ && client_.server().node.context().others != nullptr) leave_in_outage();
+  if (client_.is_closing()) return;
   if (++ticks_ % ticks_per_heartbeat == 0 && !client_.is_write_blocked()) out_.end_frame();
   arm_timer();
 }
@@ -231,14 +310,16 @@ void session::on_timer() {
 
 void session::on_drained() {
   if (serving_) serving_->write_waiting();
+  if (polling_) polling_->write_waiting();
 }
 
 void session::on_permissions_changed() {
   if (serving_) serving_->enforce_rights();
+  if (guard_) guard_->check_token();
 }
 
 void session::on_close_request(gateway::end_cause, const std::string& reason) {
-  out_.close(reason, /*may_retry=*/true);
+  out_.close(guard_ ? "the node has closed the connection" : reason, /*may_retry=*/true);
 }
 
 void session::on_end(gateway::end_cause cause, const std::string& reason) {

@@ -8,6 +8,8 @@
 #pragma once
 
 #include "gateway/worker/calling.hpp"
+#include "gateway/worker/holder_guard.hpp"
+#include "gateway/worker/polling.hpp"
 #include "gateway/worker/serving.hpp"
 #include "gateway/worker/settings.hpp"
 
@@ -21,6 +23,7 @@ public:
         tree_{tree},
         silence_max_{config.debug ? std::chrono::milliseconds{0} : config.silence_timeout},
         is_debugging_{config.debug},
+        takes_only_tokens_{config.takes_only_tokens},
         out_{client} {}
 
   std::size_t on_input(gateway::bytes input) override;
@@ -50,10 +53,13 @@ public:
 private:
   static constexpr unsigned ticks_per_silence = 8, ticks_per_heartbeat = 2;
 
-  // These two return false if the input cannot go on now.
+  // These three return false if the input cannot go on now.
   [[nodiscard]] bool read_frame(std::string_view input);
   [[nodiscard]] bool handle_items();
+  [[nodiscard]] bool handle_call(const workers::item& call);
   void log_in(const workers::item& hello);
+  // Returns the login of the token's issuer, or nullopt if the connection is closed.
+  [[nodiscard]] std::optional<gateway::login_request> take_call_token(const workers::item& hello);
   void open(broker::login verdict, const gateway::open_request& wanted);
   void greet(const workers::item& hello);
   void welcome(workers::worker_id id);
@@ -65,13 +71,14 @@ private:
   void refuse_token(std::string_view why);
   void arm_timer();
   void watch_outage();
-  [[nodiscard]] bool is_greeted() const noexcept { return serving_ || calling_; }
+  void leave_in_outage();
+  [[nodiscard]] bool is_greeted() const noexcept { return serving_ || polling_; }
 
   gateway::connection& client_;
   actor_searches& searches_;
   worker_tree& tree_;
   const std::chrono::milliseconds silence_max_;  // 0: no limit
-  const bool is_debugging_;
+  const bool is_debugging_, takes_only_tokens_;
   item_output out_;
 
   workers::frame_reader reader_{workers::body_size_max};
@@ -82,9 +89,13 @@ private:
   bool is_waiting_ = false;              // for the login or the registration
   bool is_checking_token_ = false;       // Other items go on meanwhile.
 
-  // `greet` sets one of these.
-  std::optional<serving> serving_;
-  std::optional<calling> calling_;
+  std::unique_ptr<holder_guard> guard_;  // null unless the login was a call token
+  // `greet` sets one of the first two. A connection that only watches never needs the third.
+  std::unique_ptr<serving> serving_;
+  std::optional<polling> polling_;
+  std::unique_ptr<calling> calling_;
+  calling::caller caller_;
+  bool is_call_admitted_ = false;  // The guard has admitted the call that stalls the input.
 
   // The node has been without an outage at some time since the login.
   bool has_seen_healthy_node_ = false;

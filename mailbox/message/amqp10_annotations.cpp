@@ -2,6 +2,7 @@
 
 #include "mailbox/message/amqp10_fields.hpp"
 #include "mailbox/message/amqp10_sections.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -65,7 +66,8 @@ envelope_ptr with_annotations(const envelope_ptr& message, std::string_view map)
   if (!added || added->type() != value_type::map || added->elements().empty()) return message;
   const auto properties = annotated_properties(*message, *added);
   if (!properties) return message;
-  auto source = message->source();
+  // A consumer has changed the message, so it is no longer its user's.
+  auto source = user_of(*message).empty() ? message->source() : envelope_source{};
   std::string native(1, native_format);
   if (const auto sections = native_sections(*message)) {
     append_section(native, sections->header);

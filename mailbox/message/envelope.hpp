@@ -37,8 +37,9 @@ enum class message_origin : std::uint8_t { amqp091 = 0, amqp10 = 1, mqtt = 2, st
 // What an envelope keeps of the original message, beside the AMQP 0-9-1 properties that the broker reads.
 struct envelope_source {
   message_origin origin = message_origin::amqp091;
-  std::span<const std::byte> native{};  // the original metadata; only the origin's gateway decodes it
-  bool text = false;                    // the body is UTF-8 text
+  std::span<const std::byte>
+      native{};  // the original metadata, which only the origin's gateway decodes; see also calling_user.hpp
+  bool text = false;  // the body is UTF-8 text
 };
 
 using envelope_ptr = boost::intrusive_ptr<const envelope>;

@@ -1,5 +1,6 @@
 #include "mailbox/message/link_parcel.hpp"
 
+#include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -54,7 +55,9 @@ parcel_message read_parcel_message(parcel_reader& in) {
   out.source.native = in.field(envelope::native_size_max);
   out.body = in.field(envelope::body_size_max);
   // A newer version may know more protocols. Their messages arrive with their properties alone.
-  if (out.source.origin > message_origin::stomp) out.source = {.text = out.source.text};
+  // For AMQP 0-9-1, the metadata would be a calling user, which only this node may set.
+  if (out.source.origin > message_origin::stomp || out.source.origin == message_origin::amqp091)
+    out.source = {.text = out.source.text};
   return out;
 }
 
@@ -100,9 +103,10 @@ void append_to_parcel(std::string& out, const parcel_message& message) {
 
 void append_to_parcel(std::string& out, const envelope& message, std::uint64_t position, bool redelivered) {
   const auto visible = without_blind_copies(message.properties());
-  append_to_parcel(out, parcel_message{position, redelivered, message.exchange(), message.routing_key(),
-                                       visible ? std::as_bytes(std::span{*visible}) : message.properties(),
-                                       message.body(), message.source()});
+  append_to_parcel(
+      out, parcel_message{position, redelivered, message.exchange(), message.routing_key(),
+                          visible ? std::as_bytes(std::span{*visible}) : message.properties(), message.body(),
+                          user_of(message).empty() ? message.source() : envelope_source{}});
 }
 
 envelope_ptr envelope_of_parcel(std::string_view encoded) {

@@ -14,6 +14,7 @@
 #include "management/api/core/samples.hpp"
 #include "management/api/core/topology_request.hpp"
 #include "management/api/durable/applications.hpp"
+#include "management/api/durable/call_tokens.hpp"
 #include "management/api/durable/run_request.hpp"
 #include "management/api/placement.hpp"
 #include "management/api/routes.hpp"
@@ -192,7 +193,9 @@ bool is_action(const route_match& found, const request& asked) {
   if (asked.is_read() || found.line == nullptr || is_for_applications(asked)) return false;
   const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
   const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
-  if (is_of_program && (last == "publish" || last == "get" || sends_to_actor(*found.line))) return false;
+  if (is_of_program &&
+      (last == "tokens" || last == "publish" || last == "get" || sends_to_actor(*found.line)))
+    return false;
   const bool has_plan = last == "{policy}" || last == "publish" || last == "send-back" || last == "move" ||
                         last == "park" || last == "reset-offsets";
   return !(has_plan && parse_query(asked.query) && parameter_in(asked.query, "plan"));
@@ -262,7 +265,7 @@ void run(const management& m, const caller& known, route_match& found, request& 
     if (const auto taken = take_file_of_form(asked); !taken) return answer(error_response(taken.error()));
   }
   const call one{m.node,     asked,      std::move(found.values), std::move(who), std::move(access), &m.later,
-                 &m.samples, &m.imports, known.external};
+                 &m.samples, &m.imports, known.external,          known.holder};
   check_and_run(m, found, one, answer, origin);
 }
 
@@ -281,7 +284,15 @@ void run_passed(const management& m, passed_call& passed, const responder& answe
   if (found.line == nullptr || (found.line->where == answered::here && !is_for_one_part(passed.asked)))
     return answer(error_response(501, "the node that must handle this request runs a different version"));
   caller known{passed.user};
-  if (!passed.encoded_identity.empty()) {
+  if (is_call_token(passed.encoded_identity)) {
+    // The node that was asked has checked the holder's address and limits.
+    auto* const gate =
+        m.node.durable != nullptr && is_actor_call(passed.asked) ? m.node.durable->tokens() : nullptr;
+    known.holder =
+        gate != nullptr ? gate->check(passed.encoded_identity, /*is_from_loopback=*/true) : nullptr;
+    if (!known.holder) return answer(error_response(401, live::bad_token_reason, "not_authorized"));
+    known.name = known.holder->token.issuer;
+  } else if (!passed.encoded_identity.empty()) {
     const auto external = decode_identity(passed.encoded_identity);
     if (!external) return answer(error_response(external.error()));
     known = {(*external)->name(), *external};
@@ -289,7 +300,31 @@ void run_passed(const management& m, passed_call& passed, const responder& answe
   run(m, known, found, passed.asked, answer, asked_at::another_node);
 }
 
+bool is_for_holder(const request& asked) { return asked.needs_call_token || !call_token_in(asked).empty(); }
+
+// A token is no cookie, so a page of any site may use it.
+void serve_holder(const std::shared_ptr<const management>& m, const request& asked, const responder& answer) {
+  auto checked = holder_of(m->node, asked);
+  if (auto* const refused = std::get_if<response>(&checked)) return answer(std::move(*refused));
+  const auto& holder = std::get<live::holder_ptr>(checked);
+  auto slot = m->node.durable->tokens()->admit(*holder, live::token_holder::use::call);
+  if (!slot) return answer(holder_over_limit());
+  const auto path = path_segments(asked.path);
+  if (!path) return answer(error_response(400, "the path is not percent-encoded correctly"));
+  auto found = find_route(routes_for(/*is_call=*/true), asked.method, *path);
+  auto own = asked;
+  run(
+      *m, {holder->token.issuer, nullptr, holder}, found, own,
+      [answer, open = std::make_shared<live::token_holder::slot>(std::move(slot))](response told) {
+        open->reset();
+        answer(response_for_holder(std::move(told)));
+      },
+      asked_at::this_node);
+}
+
 void serve(const std::shared_ptr<const management>& m, const request& asked, responder answer) {
+  if (is_for_holder(asked)) [[unlikely]]
+    return serve_holder(m, asked, answer);
   if (!is_for_applications(asked) && m->node.pages != nullptr && dashboard_pages::is_page(asked.path)) {
     return answer(m->node.pages->show(asked));
   }
@@ -336,7 +371,7 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
 // A response still depends on these parts of a request when the handler is done with it.
 struct asked_head {
   std::string method, path, query, origin, accept_encoding;
-  bool is_of_application, is_call;
+  bool is_of_application, is_call, is_of_holder;
 
   explicit asked_head(const request& asked)
       : method{asked.method},
@@ -345,7 +380,8 @@ struct asked_head {
         origin{asked.origin},
         accept_encoding{asked.accept_encoding},
         is_of_application{is_for_applications(asked) && asked.method != "OPTIONS"},
-        is_call{is_actor_call(asked)} {}
+        is_call{is_actor_call(asked)},
+        is_of_holder{!asked.origin.empty() && is_for_holder(asked)} {}
 
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }
 };
@@ -411,7 +447,8 @@ void finish(const management& m, const asked_head& asked, response told, const r
     add_samples(m, asked, told);
   }
   if (!asked.origin.empty())
-    add_cors_headers(told, {.method = asked.method, .origin = asked.origin}, m.origins);
+    add_cors_headers(told, {.method = asked.method, .origin = asked.origin},
+                     asked.is_of_holder ? allowed_origins{{"*"}} : m.origins);
   told.headers.emplace_back("Vary", "accept, accept-encoding, origin");
   told.headers.emplace_back("Cache-Control", "no-cache");
   told.headers.emplace_back("X-Content-Type-Options", "nosniff");
@@ -531,7 +568,8 @@ deferring_handler make_management(const node_parts& node, run_later later, allow
   }
   return [m](const request& asked, responder answer) {
     auto told = finished(m, asked, std::move(answer));
-    if (asked.method == "OPTIONS" && (asked.path.starts_with("/api/") || is_for_applications(asked)))
+    if (asked.method == "OPTIONS" &&
+        ((asked.path.starts_with("/api/") && !asked.needs_call_token) || is_for_applications(asked)))
       return told(methods_of(asked));
     serve(m, asked, std::move(told));
   };
@@ -548,6 +586,14 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
   const auto m = std::make_shared<const management>(node, later, origins);
   return [m, node, later = std::move(later), origins = std::move(origins)](
              const request& head, const std::function<void(admission)>& answer) {
+    if (is_for_holder(head)) {
+      auto checked = holder_of(node, head);
+      auto* const refused = std::get_if<response>(&checked);
+      if (refused == nullptr)
+        return answer({.may_be_large = true, .size_max = live::holder_limits::message_size_max});
+      return finished(m, head,
+                      [answer](response why) { answer({.refusal = std::move(why)}); })(std::move(*refused));
+    }
     if (is_actor_call(head)) return admit_call(m, head, answer);
     const auto path = path_segments(head.path);
     if (!path || path->empty() || path->front() != "api") return answer({});

@@ -6,7 +6,9 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/definitions/links.hpp"
 #include "management/api/durable/call_limits.hpp"
+#include "management/api/durable/call_tokens.hpp"
 #include "management/api/durable/durable_overview.hpp"
+#include "management/api/durable/live_streams.hpp"
 #include "management/api/durable/park_actors.hpp"
 #include "management/api/durable/run_searches.hpp"
 #include "management/api/durable/schedules.hpp"
@@ -258,6 +260,10 @@ constexpr route table[] = {
   // The routes of calls are adjacent, because only they are searched for a call.
   {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},
   {"GET",    "/actors/{kind}/{id}/replies/{key}",  applications,         show_actor_reply,   answered::actor_leader},
+  {"GET",    "/actors/{kind}/{id}/watch/{query}",  applications,         stream_watch},
+  {"GET",    "/actors/{kind}/{id}/outputs/{output}", applications,       stream_output},
+
+  {"POST",   "/api/tokens",                        applications,         create_call_token},
 
   {"GET",    "/api/call-limits",                   applications,         list_call_limits},
   {"GET",    "/api/call-limits/{name}",            applications,         show_call_limit},

@@ -14,6 +14,7 @@
 #include "durable/kinds/forgetting.hpp"
 #include "durable/kinds/retried_read.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/live/live_hub.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/state/history.hpp"
 #include "durable/turns/failed_attempts.hpp"
@@ -276,6 +277,7 @@ http::kind_description_ptr node_durable::describe_kind(std::string_view kind) co
   if (found->reads_only_json()) out.served = found->served;
   out.input = found->workflow_input;
   out.is_activity = found->is_activity();
+  out.outputs = found->outputs;
   for (const auto& [name, form] : found->forms) {
     if (!form.schema && !found->served) continue;
     out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
@@ -507,9 +509,39 @@ void node_durable::run_control(const control::control_call& call, control::compl
   });
 }
 
+live::token_gate* node_durable::tokens() const {
+  const node_context* const node = node_;
+  return node == nullptr ? nullptr : &node->actors->tokens();
+}
+
+std::shared_ptr<const void> node_durable::start_poll(
+    live::poll asked, std::function<void(const live::poll_answer&, const http::typed_json&)> then) {
+  node_context* const node = node_;
+  std::unique_lock held{polls_->mutex};
+  if (node == nullptr || polls_->is_closed) return nullptr;
+  const auto number = ++polls_->last_number;
+  polls_->listeners.emplace(number, std::move(then));
+  held.unlock();
+  auto handle =
+      node->actors->watches().start(std::move(asked), [node, polls = polls_, number](const auto& answer) {
+        const auto reply = in_words(*node, nullptr, answer->reply);
+        const std::lock_guard guard{polls->mutex};
+        if (const auto listener = polls->listeners.extract(number)) listener.mapped()(*answer, reply);
+      });
+  return {this, [polls = polls_, number, handle = std::move(handle)](const void*) {
+            const std::lock_guard guard{polls->mutex};
+            (void)polls->listeners.extract(number);
+          }};
+}
+
 void node_durable::detach() {
   answers_->close();
   calls_->close();
+  {
+    const std::lock_guard guard{polls_->mutex};
+    polls_->is_closed = true;
+    std::exchange(polls_->listeners, {}).clear();
+  }
   const std::lock_guard guard{controls_->mutex};
   controls_->is_closed = true;
   controls_->completions.clear();

@@ -69,6 +69,9 @@ public:
   void delete_service(std::string service, service_outcome done) override;
   void run_control(const control::control_call& call,
                    std::function<void(control::call_outcome)> done) override;
+  [[nodiscard]] live::token_gate* tokens() const override;
+  [[nodiscard]] std::shared_ptr<const void> start_poll(
+      live::poll asked, std::function<void(const live::poll_answer&, const http::typed_json&)> then) override;
 
 private:
   // A completion holds its HTTP connection, and so must not outlive the server.
@@ -79,6 +82,15 @@ private:
     bool is_closed = false;
   };
 
+  // A listener may start the next poll, whose answer may come at once.
+  struct open_polls {
+    std::recursive_mutex mutex;
+    std::map<std::uint64_t, std::function<void(const live::poll_answer&, const http::typed_json&)>> listeners;
+    std::uint64_t last_number = 0;
+    bool is_closed = false;
+  };
+
+  const std::shared_ptr<open_polls> polls_ = std::make_shared<open_polls>();
   const std::shared_ptr<open_controls> controls_ = std::make_shared<open_controls>();
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
   std::atomic<broker*> broker_ = nullptr;      // the same

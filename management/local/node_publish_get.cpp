@@ -8,6 +8,7 @@
 #include "durable/client/call_admission.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/requester.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/with_header.hpp"
@@ -192,9 +193,9 @@ routed_publish route_now(broker* running, const http::publish_order& order, leas
   const auto bytes = std::as_bytes(std::span{properties});
   if (auto wrong = may.fault_in(bytes)) return {refusal{precondition_failed, std::move(*wrong)}};
   if (auto wrong = invalid_copies(bytes)) return {refusal{precondition_failed, std::move(*wrong)}};
-  auto message =
-      make_envelope(order.exchange, order.routing_key, bytes,
-                    order.properties.delivery_mode == persistent_mode, std::as_bytes(std::span{order.body}));
+  auto message = make_envelope(order.exchange, order.routing_key, bytes,
+                               order.properties.delivery_mode == persistent_mode,
+                               std::as_bytes(std::span{order.body}), {}, source_of_user(order.user_text));
   if (auto no = may.publish_topics(*exchange, *message)) return {std::move(*no)};
 
   auto& node = running->context();

@@ -134,7 +134,7 @@ using replica_choices = std::map<group_id, std::vector<std::string>>;
 struct passed_call {
   std::string user;  // an account name (access/account_name.hpp)
   request asked;
-  std::string encoded_identity{};  // empty if the rights come from the access registry
+  std::string encoded_identity{};  // or a call token; empty if the rights come from the access registry
 };
 using passed_handler = std::function<void(passed_call, const responder&)>;
 

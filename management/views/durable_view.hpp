@@ -4,6 +4,7 @@
 // Threads   plain values; the interface is called on the HTTP server's threads.
 #pragma once
 
+#include "access/output_rule.hpp"
 #include "base/result.hpp"
 #include "management/views/actor_call.hpp"
 #include "management/views/service_view.hpp"
@@ -33,6 +34,11 @@ namespace control {
 struct call_outcome;
 struct control_call;
 }  // namespace control
+namespace live {
+class token_gate;
+struct poll;
+struct poll_answer;
+}  // namespace live
 namespace workers {
 class worker_hub;
 }
@@ -76,6 +82,7 @@ struct kind_description {
   std::vector<std::string> updates{};
   std::string input{};  // the message that starts a run
   bool is_activity = false;
+  output_rules outputs{};
 
   [[nodiscard]] bool is_update(std::string_view type) const {
     return std::find(updates.begin(), updates.end(), type) != updates.end();
@@ -254,6 +261,11 @@ public:
   // See durable/controls/core/control_hub.hpp.
   virtual void run_control(const control::control_call& call,
                            std::function<void(control::call_outcome)> done) = 0;
+  // Returns null while the node starts.
+  [[nodiscard]] virtual live::token_gate* tokens() const = 0;
+  // See durable/live/live_hub.hpp. `then` also gets the reply as JSON. It is not called after the HTTP server has stopped.
+  [[nodiscard]] virtual std::shared_ptr<const void> start_poll(
+      live::poll asked, std::function<void(const live::poll_answer&, const typed_json&)> then) = 0;
 };
 
 }  // namespace posthorn::http

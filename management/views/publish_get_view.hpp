@@ -30,7 +30,8 @@ struct publish_order {
   std::shared_ptr<const identity> external{};  // null for a local user
   bool is_admitted = false;  // The user may write to the actor's name, and the key is already private.
   std::chrono::milliseconds deadline{
-      0};  // An actor drops the call unless it begins within this time. 0: none.
+      0};                   // An actor drops the call unless it begins within this time. 0: none.
+  std::string user_text{};  // See mailbox/message/calling_user.hpp.
 };
 
 struct fetch_order {

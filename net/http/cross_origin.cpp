@@ -36,7 +36,7 @@ void add_cors_headers(response& answer, const request& asked, const allowed_orig
   answer.headers.emplace_back("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, OPTIONS");
   answer.headers.emplace_back(
       "Access-Control-Allow-Headers",
-      "Authorization, Content-Type, X-Reason, Idempotency-Key, traceparent, tracestate");
+      "Authorization, Content-Type, X-Reason, Idempotency-Key, Last-Event-ID, traceparent, tracestate");
   answer.headers.emplace_back("Access-Control-Max-Age", "1728000");
 }
 

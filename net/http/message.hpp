@@ -8,6 +8,7 @@
 #include <boost/asio/ip/address.hpp>
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -57,10 +58,29 @@ struct request {
   std::string trace_parent{}, trace_state{};     // the headers traceparent and tracestate, or empty
   std::string path_prefix{};                     // `http.path_prefix`, if it was removed from `path`
   std::shared_ptr<connection_login> login{};     // null unless the server took the request for a call
-  std::string foreign_page{};  // The origin of a foreign page that sent it from loopback, or empty.
+  std::string foreign_page{};     // The origin of a foreign page that sent it from loopback, or empty.
+  std::string last_event_id{};    // the header's value, or empty
+  bool needs_call_token = false;  // It came to the listener for call tokens.
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }
+};
+
+// The body of a response of server-sent events. The connection ends with it.
+class event_stream {
+public:
+  // `events` is empty only at the end.
+  using taker = std::function<void(std::string events, bool is_last)>;
+
+  event_stream() = default;
+  virtual ~event_stream() = default;
+  event_stream(const event_stream&) = delete;
+  event_stream& operator=(const event_stream&) = delete;
+
+  // The server calls this when the client has taken all earlier events. `take` is called at most once, on any thread.
+  virtual void next(taker take) = 0;
+
+  std::chrono::milliseconds time_max{0};  // The server ends it after this time. 0: never.
 };
 
 struct response {
@@ -70,6 +90,7 @@ struct response {
   std::vector<std::pair<std::string, std::string>> headers;  // further ones
   // Set: nothing is answered here. The client's connection goes on elsewhere, with the octets of it that were read already.
   std::function<void(net::transport&& bytes, std::string first)> takes_over{};
+  std::shared_ptr<event_stream> events{};  // It takes the place of the body.
 };
 
 // Runs on the server's I/O threads, several at a time: it reads snapshots, and never waits.

@@ -256,6 +256,14 @@ void server::serve(net::transport from, std::string_view first, const asio::ip::
   state_->open(std::move(from), {.client = client, .name = name_of(client), .is_greeted = true}, first);
 }
 
+void server::serve_holder(net::transport from, std::string_view first, const asio::ip::address& client,
+                          const allowed_origins& origins) {
+  if (state_->shared->is_stopped || from.move_to(state_->next_executor())) return;
+  state_->open(std::move(from),
+               {.client = client, .name = name_of(client), .is_greeted = true, .token_origins = origins},
+               first);
+}
+
 void server::stop() { state_->stop(); }
 
 }  // namespace posthorn::http

@@ -9,6 +9,7 @@
 
 #include "base/result.hpp"
 #include "net/http/call_stats.hpp"
+#include "net/http/cross_origin.hpp"
 #include "net/http/message.hpp"
 #include "net/io_threads.hpp"
 #include "net/tls.hpp"
@@ -65,8 +66,9 @@ struct call_routing {
 
 // The decision on a request whose body is still to come.
 struct admission {
-  bool may_be_large = false;          // its body may have up to `large_body_size_max`
-  std::optional<response> refusal{};  // its answer already: the body is not read
+  bool may_be_large = false;            // its body may have up to `large_body_size_max`
+  std::optional<response> refusal{};    // its answer already: the body is not read
+  std::uint64_t size_max = UINT64_MAX;  // It lowers the limit for the body of this call.
 };
 
 // Decides, from the header alone, on a request that announces a large body, whose chunks have grown large, or whose client
@@ -111,6 +113,9 @@ public:
   void serve(boost::asio::ip::tcp::socket from, std::string_view first,
              const boost::asio::ip::address& client);
   void serve(net::transport from, std::string_view first, const boost::asio::ip::address& client);
+  // The same for a client of the listener for call tokens. If `origins` is empty, any page may connect.
+  void serve_holder(net::transport from, std::string_view first, const boost::asio::ip::address& client,
+                    const allowed_origins& origins);
 
   // No new connections, and the present ones are cut. Idempotent; what is under way ends on the io_context. Once the
   // io_context has run what stood in its line before this returned, the handler is not called again.

@@ -72,10 +72,11 @@ std::string head_text_of(const response& answer, unsigned version, bool keep_ali
   out.append(is_old ? "HTTP/1.0 " : "HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
   out.append(view(beast::http::obsolete_reason(static_cast<beast::http::status>(answer.status))));
   out.append("\r\nServer: Posthorn\r\n");
-  if (!answer.body.empty()) add("Content-Type", answer.content_type);
+  if (!answer.body.empty() || answer.events) add("Content-Type", answer.content_type);
   for (const auto& [name, value] : answer.headers) add(name, value);
   if (keep_alive == is_old) add("Connection", keep_alive ? "keep-alive" : "close");
-  if (answer.status != 204 && answer.status != 304) add("Content-Length", std::to_string(answer.body.size()));
+  if (answer.status != 204 && answer.status != 304 && !answer.events)
+    add("Content-Length", std::to_string(answer.body.size()));
   out.append("\r\n");
   return out;
 }
@@ -349,7 +350,12 @@ void session::on_header(error_code failure) {
   const auto& head = parser_->get();
   idle_from_ = time_without_end;
   asked_ = head_of(head);
-  is_call_ = owner_->calls.is_call != nullptr && owner_->calls.is_call(asked_);
+  // Strangers must not use up the connections of the dashboard and the management API.
+  is_call_ = owner_->calls.is_call != nullptr && (asked_.needs_call_token || owner_->calls.is_call(asked_));
+  admitted_size_max_ = UINT64_MAX;
+  if (const auto& pages = from_.token_origins;
+      pages && !pages->sites.empty() && !asked_.origin.empty() && !pages->allow(asked_.origin))
+    return refuse(error_response(403, "tokens.allow_origins does not list the page's origin"));
   if (is_call_) {
     if (!login_) login_ = std::make_shared<connection_login>();
     asked_.login = login_;
@@ -393,7 +399,8 @@ std::uint64_t session::small_size_max() const {
 }
 
 std::uint64_t session::large_size_max() const {
-  return is_call_ ? owner_->limits.call_size_max : owner_->limits.large_body_size_max;
+  return is_call_ ? std::min(owner_->limits.call_size_max, admitted_size_max_)
+                  : owner_->limits.large_body_size_max;
 }
 
 std::uint64_t session::body_size() const {
@@ -424,6 +431,7 @@ void session::ask_gate() {
 
 void session::on_admission(admission given) {
   if (given.refusal) return refuse(std::move(*given.refusal));
+  admitted_size_max_ = given.size_max;
   if (!given.may_be_large || body_size() <= small_size_max()) return invite_body(small_size_max());
   if (!enter_gate()) return refuse(error_response(503, "too many large requests at a time: try again"));
   invite_body(large_size_max());
@@ -500,6 +508,8 @@ request session::head_of(const message_type& message) const {
   if (const auto key = message.find("Idempotency-Key"); key != message.end())
     asked.idempotency_key = view(key->value());
   asked.trace_parent = view(message["traceparent"]);
+  asked.last_event_id = view(message["Last-Event-ID"]);
+  asked.needs_call_token = from_.token_origins.has_value();
   for (auto [state, end] = message.equal_range("tracestate"); state != end; ++state)
     (asked.trace_state += asked.trace_state.empty() ? "" : ",") += view(state->value());
   asked.remote = from_.client;
@@ -577,11 +587,12 @@ void session::write(response answer, unsigned version, bool keep_alive, bool is_
   if (answer.takes_over) return hand_over(answer);
   release_request();
   give(owner_->limits.request_timeout + time_for(answer.body.size()));
-  stays_open_ = keep_alive && pool_ != connection_pool::reserve && !owner_->is_stopped;
+  stays_open_ = keep_alive && !answer.events && pool_ != connection_pool::reserve && !owner_->is_stopped;
   head_ = head_text_of(answer, version, stays_open_);
   body_ = is_head || answer.status == 204 ? std::string{} : std::move(answer.body);
   if (head_.size() + body_.size() <= joined_max) head_ += std::exchange(body_, {});
   sent_ = 0;
+  if (answer.events && !is_head) return begin_events(std::move(answer.events));
   flush(&session::on_written);
 }
 

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "net/http/connection_table.hpp"
+#include "net/http/cross_origin.hpp"
 #include "net/http/message.hpp"
 #include "net/http/server.hpp"
 #include "net/tls.hpp"
@@ -59,6 +60,8 @@ public:
     std::string name;         // for the log
     bool tls_only = false;    // it came to the port of HTTPS
     bool is_greeted = false;  // another door has found out that it speaks HTTP
+    // It is set if the client came to the listener for call tokens, and names the pages that may use that.
+    std::optional<allowed_origins> token_origins{};
   };
 
   // `first`: octets that were read of this client before.
@@ -133,6 +136,13 @@ private:
   void on_written(error_code failure);
   void drain(error_code failure);
 
+  // --- session_events.cpp ---
+  void begin_events(std::shared_ptr<event_stream> from);
+  void on_events_written(error_code failure);
+  void write_events();
+  void watch_hang_up(error_code failure);
+  void arm_heartbeat();
+
   net::transport bytes_;
   const std::shared_ptr<session_context> owner_;
   const origin from_;
@@ -157,7 +167,10 @@ private:
   bool is_waiting_ = false;     // The call counts in `call_stats::waiting`.
   std::uint64_t reserved_ = 0;  // The call has this share of `call_stats::body_memory`.
   connection_pool pool_ = connection_pool::undecided;
-  std::shared_ptr<connection_login> login_;  // null before the first call
+  std::shared_ptr<connection_login> login_;       // null before the first call
+  std::uint64_t admitted_size_max_ = UINT64_MAX;  // See `admission::size_max`.
+  struct open_events;
+  std::shared_ptr<open_events> events_;  // null unless the response is a stream
   bool is_evicted_ = false;
   std::atomic<std::chrono::steady_clock::time_point> idle_from_;
   const std::shared_ptr<std::atomic<bool>> is_gone_ = std::make_shared<std::atomic<bool>>(false);

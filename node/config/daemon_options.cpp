@@ -187,7 +187,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
 
 bool is_rare(const setting& row) {
   if (row.table == "mqtt" || row.table == "stomp" || row.table == "kafka") return row.key != "listen";
-  if (row.table == "workers" || row.table == "transactions") return true;
+  if (row.table == "workers" || row.table == "tokens" || row.table == "transactions") return true;
   if (row.table == "zmtp") return row.key != "endpoint";
   return row.table.starts_with("web_") || row.table.starts_with("auth") || row.key.starts_with("oauth_") ||
          std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();

@@ -162,11 +162,22 @@ gateway::protocol_entry workers_entry_of(const settings& chosen) {
           .connection_max = chosen.workers_max_connections};
 }
 
+gateway::protocol_entry tokens_entry_of(const settings& chosen) {
+  return {.gateway = worker_gateway::make_gateway(
+              {.silence_timeout = chosen.workers_silence_timeout, .takes_only_tokens = true}),
+          .web_listen = listener_of(chosen.tokens_listen),
+          .web_tls_listen = listener_of(chosen.tokens_tls_listen),
+          .allow_origins = origins_of(chosen.tokens_allow_origins),
+          .connection_max = chosen.tokens_max_connections};
+}
+
 }  // namespace
 
 std::vector<gateway::protocol_entry> protocols_of(const settings& chosen) {
-  return {mqtt_entry_of(chosen),   stomp_entry_of(chosen), kafka_entry_of(chosen),
-          amqp10_entry_of(chosen), zmtp_entry_of(chosen),  workers_entry_of(chosen)};
+  std::vector out{mqtt_entry_of(chosen),   stomp_entry_of(chosen), kafka_entry_of(chosen),
+                  amqp10_entry_of(chosen), zmtp_entry_of(chosen),  workers_entry_of(chosen)};
+  if (chosen.tokens_listen || chosen.tokens_tls_listen) out.push_back(tokens_entry_of(chosen));
+  return out;
 }
 
 }  // namespace posthorn

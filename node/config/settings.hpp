@@ -387,6 +387,10 @@ struct settings {
   bool workers_debug = false;
   std::vector<process_setting> workers_processes;  // See node/config/process_setting.hpp.
 
+  std::optional<listen_address> tokens_listen, tokens_tls_listen;
+  site_list tokens_allow_origins;
+  std::uint64_t tokens_max_connections = 0;
+
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;
   discovery_source cluster_discovery;

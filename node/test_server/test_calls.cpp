@@ -45,8 +45,14 @@ open_call reply_when_done(std::int64_t id, std::future<result<void>> change) {
 
 class open_request {
 public:
-  open_request(simulated_nodes& nodes, const running_node& via, const item& call)
-      : nodes_{nodes}, via_{via}, call_{call}, asked_at_{nodes.now()} {
+  open_request(simulated_nodes& nodes, const running_node& via, const item& call,
+               const workers::call_origin& from)
+      : nodes_{nodes},
+        via_{via},
+        call_{call},
+        account_{from.account},
+        user_text_{from.user_text},
+        asked_at_{nodes.now()} {
     const fields given{call};
     const std::chrono::milliseconds within{given.number_or("within")};
     const auto limit = within.count() == 0 ? request_time_max : std::min(within, request_time_max);
@@ -85,7 +91,8 @@ private:
 
   later_reply ask(std::chrono::milliseconds limit, bool by_key) {
     const auto make = [&](std::string_view reply_to, std::string_view correlation) {
-      const auto request = workers::envelope_of_call(call_, {test_account, reply_to, correlation});
+      const auto request =
+          workers::envelope_of_call(call_, {account_, reply_to, correlation, {}, user_text_});
       return by_key ? workers::poll_for_reply(*request) : limited(request).value();
     };
     return via_.calls.ask_envelope(fields{call_}.text("to"), make, limit).share();
@@ -108,6 +115,7 @@ private:
   simulated_nodes& nodes_;
   running_node via_;
   item call_;
+  std::string account_, user_text_;
   std::int64_t asked_at_, due_at_ = 0, begin_by_ = 0;
   bool may_poll_ = false, polls_by_key_ = false;
   later_reply first_, polled_;
@@ -146,6 +154,13 @@ open_call start_control(const node_context& via, std::int64_t id, const item& ca
   via.actors->controls().run(workers::control_of_call(call, {.account = std::string{test_account}}),
                              [last, id](const control::call_outcome& how) { *last = reply_item(id, how); });
   return [last] { return *last; };
+}
+
+open_call start_poll(const node_context& via, std::int64_t id, live::poll asked) {
+  const auto last = std::make_shared<std::optional<item>>();
+  auto handle = via.actors->watches().start(
+      std::move(asked), [last, id](const auto& answer) { *last = live::poll_reply_item(id, *answer); });
+  return [last, handle = std::move(handle)] { return *last; };
 }
 
 open_call start_state_read(simulated_nodes& nodes, const node_context& via, std::int64_t id,
@@ -199,10 +214,13 @@ std::future<result<void>> start_declaration(client& calls, const fields& given, 
 
 }  // namespace
 
-open_call start_call(simulated_nodes& nodes, const running_node& via, const item& call) {
+open_call start_call(simulated_nodes& nodes, const running_node& via, const item& call,
+                     const live::token_holder* holder) {
   const fields given{call};
   const auto id = given.number("id");
   const auto name = given.text("do");
+  if (holder != nullptr && !live::is_allowed_call(via.context.actors->tokens(), *holder, call))
+    return ready_reply(reply_item(id, call_error::forbidden, live::not_allowed_reason));
   if (name == "state") return start_state_read(nodes, via.context, id, std::string{given.text("actor")});
   if (name == "take") return start_take(via.calls, id, name_field(given, "queue"));
   if (name == "declare") return reply_when_done(id, start_declaration(via.calls, given, nodes.count() > 1));
@@ -211,9 +229,13 @@ open_call start_call(simulated_nodes& nodes, const running_node& via, const item
     throw workers::invalid_item{"only a request can have a 'deadline'"};
   if (verb == workers::call_verb::find) return start_search(nodes, via.context, id, call);
   if (verb == workers::call_verb::control) return start_control(via.context, id, call);
+  const workers::call_origin from{
+      .account = holder != nullptr ? std::string_view{holder->account} : test_account,
+      .user_text = holder != nullptr ? std::string_view{holder->user_text} : given.text_or("user")};
+  if (live::is_poll_call(call)) return start_poll(via.context, id, live::poll_of_call(call, from.user_text));
   // This also checks a request, before the client waits for its reply.
-  auto message = workers::envelope_of_call(call, {test_account});
-  if (verb == workers::call_verb::request) return open_request{nodes, via, call};
+  auto message = workers::envelope_of_call(call, from);
+  if (verb == workers::call_verb::request) return open_request{nodes, via, call, from};
   if (is_known_conflict(via.context, *message)) return ready_reply(workers::conflict_item(id));
   return reply_when_done(id, via.calls.publish_envelope(std::move(message)));
 }

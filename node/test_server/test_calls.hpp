@@ -4,6 +4,7 @@
 // Errors    `invalid_item`.
 #pragma once
 
+#include "durable/live/poll_items.hpp"
 #include "durable/workers/protocol/item.hpp"
 #include "node/test_server/simulated_nodes.hpp"
 
@@ -12,7 +13,8 @@ namespace posthorn::test_server {
 // Is polled between the nodes' steps until it returns the reply. It must not outlive its node.
 using open_call = std::function<std::optional<workers::item>()>;
 
-[[nodiscard]] open_call start_call(simulated_nodes& nodes, const running_node& via,
-                                   const workers::item& call);
+// `holder` is null unless the connection has a call token.
+[[nodiscard]] open_call start_call(simulated_nodes& nodes, const running_node& via, const workers::item& call,
+                                   const live::token_holder* holder);
 
 }  // namespace posthorn::test_server

@@ -49,6 +49,11 @@ void test_connection::receive(workers::item next) {
 
 void test_connection::on_hello(const running_node& node, const workers::item& hello) {
   auto info = workers::read_hello(hello);
+  if (const auto token = workers::fields{hello}.text_or("token"); is_call_token(token)) {
+    holder_ = node.context.actors->tokens().check(token, /*is_from_loopback=*/true);
+    if (!holder_ || info.manifest)
+      return fail("the login was refused: " + std::string{live::bad_token_reason}, /*may_retry=*/false);
+  }
   if (!info.manifest) {
     auto welcome = workers::welcome_item(node.whole.node_name(), 0, {});
     welcome.head["features"].as_array().emplace_back(deadlines_feature);
@@ -78,10 +83,12 @@ void test_connection::on_registered(const running_node& node) {
 
 void test_connection::on_call(const running_node& node, const workers::item& call) {
   const workers::fields given{call};
+  if (given.text("t") == "cancel")
+    return void(calls_.remove_if([id = given.number("id")](const auto& one) { return one.first == id; }));
   if (registering_ || given.text("t") != "call") throw workers::invalid_item{"this item is not expected now"};
   const auto id = given.number("id");
   try {
-    calls_.push_back(start_call(nodes_, node, call));
+    calls_.emplace_back(id, start_call(nodes_, node, call, holder_.get()));
   } catch (const workers::invalid_item& invalid) {
     send_(workers::reply_item(id, workers::call_error::invalid, invalid.what()));
   }
@@ -92,10 +99,13 @@ void test_connection::poll() {
   const auto node = nodes_.node_at(place_);
   if (!node) return;
   while (!is_closed_ && registering_ && registering_->outcome) on_registered(*node);
-  calls_.remove_if([this](const open_call& call) {
-    auto reply = call();
+  if (holder_ && !node->context.actors->tokens().is_valid(*holder_))
+    return fail(live::bad_token_reason, /*may_retry=*/true);
+  calls_.remove_if([this](const auto& call) {
+    auto reply = call.second();
     if (!reply) return false;
-    send_(std::move(*reply));
+    auto hidden = holder_ ? live::reply_for_holder(*reply) : std::nullopt;
+    send_(std::move(hidden ? *hidden : *reply));
     return true;
   });
 }

@@ -1,4 +1,4 @@
-// One connection of a test to a simulated node. It serves or calls, like a gateway's, but has no login.
+// One connection of a test to a simulated node. It serves or calls, like a gateway's, but needs no login.
 //
 // Ownership   it must be destroyed before its node stops.
 // Threads     the test server's.
@@ -47,7 +47,8 @@ private:
   std::shared_ptr<registration> registering_;
   std::shared_ptr<workers::worker_hub> hub_;  // null unless it serves
   workers::worker_id worker_ = 0;
-  std::list<open_call> calls_;
+  std::list<std::pair<std::int64_t, open_call>> calls_;  // with their ids
+  live::holder_ptr holder_;                              // null unless it has a call token
   bool has_hello_ = false, is_closed_ = false;
 };
 

@@ -52,6 +52,7 @@ struct recovered_store {
   binding_id last_binding{};
   std::uint64_t last_event = 0;  // the number of the last event of the tree of actors; 0: there is none
   std::uint64_t message_count = 0;
+  bool is_restored = false;  // This is the first start of a backup.
 
   [[nodiscard]] bool may_be_unread_actor(mailbox_id id) const {
     return first_unread_actor != mailbox_id{} && first_unread_actor <= id && !mailboxes.contains(id);

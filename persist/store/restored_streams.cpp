@@ -106,6 +106,7 @@ result<void> recover_stream_gaps(const std::filesystem::path& directory, MDB_env
     if (auto r = write([&](auto& txn) { return open_stream_gaps(txn, tables, recovered, date); }); !r)
       return r;
     if (auto r = remove_restored_mark(directory); !r) return r;
+    recovered.is_restored = true;
   }
   std::vector<mailbox_id> deleted;
   {

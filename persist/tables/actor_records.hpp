@@ -105,6 +105,8 @@ struct actor_entry {
   static constexpr char index_tag = 'i', map_tag = 'm';
   // The first comes before the name of a sorted list. The second is the whole key of the change feed's last revision.
   static constexpr char row_tag = 'l', revision_tag = 'v';
+  // See durable/outputs/output_log.hpp.
+  static constexpr char output_tag = 'o';
   // In bytes. `key_size_max` limits the keys of maps and the values of indexes.
   static constexpr std::size_t name_size_max = 32, key_size_max = 200;
 

@@ -5,17 +5,10 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/queue_port.hpp"
-#include "durable/kinds/node_parts.hpp"
-#include "durable/turns/actor_port.hpp"
-#include "durable/turns/key_epochs.hpp"
-#include "durable/turns/message_handler.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <caf/action.hpp>
-#include <caf/actor_companion.hpp>
-#include <caf/logger.hpp>
 
 namespace posthorn::control {
 namespace {
@@ -40,25 +33,13 @@ call_outcome outcome_of_reply(const envelope& reply, std::string_view type) {
 
 }  // namespace
 
-void open_requests::open_mailbox() {
-  id_ = node_context::next_id<connection_id>(node_.last_connection);
-  address_ = "clients/" + std::to_string(id_.value) + '-' + std::to_string(random_id(node_));
-  // Only the reply counts, so confirms and rejections are ignored.
-  confirms_ = caf::actor_cast<connection_actor>(node_.system.spawn<caf::actor_companion, caf::hidden>());
-  caf::actor_cast<caf::actor_companion*>(confirms_)->on_enqueue([](caf::mailbox_element_ptr) {});
-  caf::logger::set_current_actor_system(nullptr);  // See durable/client/client.cpp.
-  actor_mailbox_spec spec;
-  spec.name = address_;
-  spec.path = actor_directory::path_of(address_);
-  spec.supervision.restart = restart_kind::transient;
-  spec.durable = false;
-  const auto forward = [weak = weak_from_this()](const envelope_ptr& reply) {
+void open_requests::open_port() {
+  auto made = std::make_unique<request_port>(node_, [weak = weak_from_this()](const envelope_ptr& reply) {
     if (const auto alive = weak.lock()) alive->on_reply(*reply);
-  };
-  add_client_mailbox(node_, address_,
-                     add_actor(node_, *node_.durable->clients(), spec, {}, [forward](queue_port&) {
-                       return std::make_unique<message_forwarder>(forward);
-                     }));
+  });
+  const std::lock_guard guard{mutex_};
+  port_ = std::move(made);
+  if (is_stopped_) port_->stop();
 }
 
 void open_requests::ask(const builtin_request& request, completion done, std::chrono::milliseconds within) {
@@ -67,7 +48,7 @@ void open_requests::ask(const builtin_request& request, completion done, std::ch
       !node_.durable->knows(request.to))
     return done(
         failed_request(failure_kind::not_found, "there is no actor " + in_quotes(shortened(request.to))));
-  std::call_once(opened_, [this] { open_mailbox(); });
+  std::call_once(opened_, [this] { open_port(); });
   std::unique_lock held{mutex_};
   if (open_.size() >= count_max || is_stopped_) {
     held.unlock();
@@ -75,21 +56,12 @@ void open_requests::ask(const builtin_request& request, completion done, std::ch
                                "too many control calls wait on this node: try again later"));
   }
   const auto correlation = std::to_string(++last_request_);
-  const auto message = envelope_of(request, address_, correlation);
+  const auto message = envelope_of(request, port_->address(), correlation);
   const auto now = node_.now();
   open_.emplace(correlation, entry{message, std::move(done), now + within.count(), now + first_delay});
   held.unlock();
-  send(message);
+  port_->send(message);
   arm_timer();
-}
-
-void open_requests::send(const envelope_ptr& message) {
-  const auto port = node_.stopping ? nullptr : node_.durable->find(message->routing_key());
-  if (!port) return;
-  const std::lock_guard in_order{order_mutex_};
-  publish_batch batch{confirms_, id_, {}};
-  batch.messages.push_back({message, publisher_id{id_.value << 16U | 1U}, ++last_number_});
-  port->post(std::move(batch));
 }
 
 void open_requests::on_reply(const envelope& reply) {
@@ -130,7 +102,7 @@ void open_requests::on_timer() {
     }
   }
   held.unlock();
-  for (const auto& message : repeated) send(message);
+  for (const auto& message : repeated) port_->send(message);
   wait_reasons reasons{node_};
   for (const auto& one : late) {
     const auto to = one.message->routing_key();
@@ -147,11 +119,8 @@ void open_requests::stop() {
   const std::lock_guard running{timer_mutex_};
   const std::lock_guard guard{mutex_};
   dropped.swap(open_);
-  if (std::exchange(is_stopped_, true) || !confirms_) return;
-  auto* const companion = caf::actor_cast<caf::actor_companion*>(confirms_);
-  companion->on_exit();
-  companion->cleanup(caf::exit_reason::user_shutdown, node_.system.dummy_execution_unit());
-  confirms_ = nullptr;
+  is_stopped_ = true;
+  if (port_) port_->stop();
 }
 
 }  // namespace posthorn::control

@@ -6,6 +6,7 @@
 
 #include "broker/node_context.hpp"
 #include "durable/controls/core/builtin_feature.hpp"
+#include "durable/controls/core/request_port.hpp"
 
 #include <mutex>
 
@@ -30,21 +31,16 @@ private:
     std::int64_t deadline = 0, repeat_at = 0, delay = first_delay;
   };
 
-  void open_mailbox();
-  void send(const envelope_ptr& message);
+  void open_port();
   void on_reply(const envelope& reply);
   void arm_timer();
   void on_timer();
 
   node_context& node_;
-  std::once_flag opened_;  // sets the next three
-  connection_id id_{};
-  std::string address_;
-  connection_actor confirms_;
+  std::once_flag opened_;  // sets the next one
+  std::unique_ptr<request_port> port_;
 
   std::mutex timer_mutex_;  // is held while the timer runs, so that `stop` waits for it
-  std::mutex order_mutex_;  // makes the numbers of publishes arrive in order
-  std::uint64_t last_number_ = 0;
 
   std::mutex mutex_;                                // guards what follows
   std::map<std::string, entry, std::less<>> open_;  // by correlation id

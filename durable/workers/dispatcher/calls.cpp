@@ -13,6 +13,7 @@
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
 #include "durable/turns/recorded_replies.hpp"
+#include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/delayed.hpp"
 
@@ -110,12 +111,14 @@ field_table headers_of_call(const fields& call, call_verb verb, std::string_view
 }
 
 envelope_ptr call_envelope(std::string_view exchange, std::string_view key,
-                           const basic_properties& properties, std::span<const std::byte> body) {
+                           const basic_properties& properties, std::span<const std::byte> body,
+                           std::string_view user_text = {}) {
   constexpr std::size_t usual_size = 320;
   std::string encoded;
   encoded.reserve(usual_size);
   encode_properties(properties, encoded);
-  return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), /*persistent=*/true, body);
+  return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), /*persistent=*/true, body, {},
+                       source_of_user(user_text));
 }
 
 }  // namespace
@@ -139,7 +142,7 @@ item welcome_item(std::string_view node, worker_id worker, std::chrono::millisec
   out.head = {{"t", "welcome"},
               {"node", json_of_text(node)},
               {"features", boost::json::array{"workflow-controls", "activities", "capnp-kinds", "warnings",
-                                              release_0_5_feature}},
+                                              "live", release_0_5_feature}},
               {"frameMax", frame_size_max},
               {"bodyMax", body_size_max},
               {"silenceMax", silence_max.count()}};
@@ -160,13 +163,15 @@ call_verb verb_of_call(const item& call) {
   if (verb == "publish") return call_verb::publish;
   if (verb == "find") return call_verb::find;
   if (verb == "control") return call_verb::control;
-  throw invalid_item{"the field 'do' must be request, send, publish, find or control"};
+  if (verb == "watch") return call_verb::watch;
+  if (verb == "read") return call_verb::read;
+  throw invalid_item{"the field 'do' must be request, send, publish, find, control, watch or read"};
 }
 
 envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   const fields given{call};
   const auto verb = verb_of_call(call);
-  expects(verb != call_verb::find && verb != call_verb::control, "a search or a control call has no message");
+  expects(verb <= call_verb::publish, "the other calls have no message");
   basic_properties properties;
   properties.content_type = call_content_type;
   properties.delivery_mode = std::uint8_t{2};
@@ -179,7 +184,8 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
     properties.correlation_id = from.correlation;
   }
   const auto body = given.json_body("body");
-  if (verb != call_verb::publish) return call_envelope("", short_field(given, "to", 1), properties, body);
+  if (verb != call_verb::publish)
+    return call_envelope("", short_field(given, "to", 1), properties, body, from.user_text);
   return call_envelope(short_field(given, "exchange", 0), short_field(given, "routingKey", 0), properties,
                        body);
 }
@@ -276,7 +282,7 @@ item conflict_item(std::int64_t id) {
 }
 
 item reply_item(std::int64_t id, call_error what, std::string_view text) {
-  constexpr std::array names{"invalid", "forbidden", "not_found", "timeout", "unavailable"};
+  constexpr std::array names{"invalid", "forbidden", "not_found", "timeout", "unavailable", "overloaded"};
   auto out = reply_item(id);
   out.head.emplace("error", names.at(static_cast<std::size_t>(what)));
   out.head.emplace("text", json_of_text(text));

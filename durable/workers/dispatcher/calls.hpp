@@ -19,13 +19,14 @@ namespace posthorn::workers {
                                 std::chrono::milliseconds silence_max);
 [[nodiscard]] item error_item(std::string_view text, bool may_retry);
 
-enum class call_verb : std::uint8_t { request, send, publish, find, control };
-enum class call_error : std::uint8_t { invalid, forbidden, not_found, timeout, unavailable };
+enum class call_verb : std::uint8_t { request, send, publish, find, control, watch, read };
+enum class call_error : std::uint8_t { invalid, forbidden, not_found, timeout, unavailable, overloaded };
 
 struct call_origin {
   std::string_view account{};                  // scopes idempotency keys and sender names
   std::string_view reply_to{}, correlation{};  // only a request uses these
   std::string_view user{};                     // becomes `sending_user_header`, unless it is empty
+  std::string_view user_text{};                // see mailbox/message/calling_user.hpp
 };
 
 inline constexpr std::size_t find_count_max = 10'000;

@@ -112,6 +112,7 @@ private:
     const auto& kind = *channel_.actor.kind;
     if (event.what != task_event::type::item) return tasks_.on_event(call, event);
     const fields given{event.content};
+    if (tasks_.take_write(call, event)) return;
     if (is_item(event, "read"))
       return channel_.answer(event, [](item&) { throw invalid_item{"a call has nothing to read"}; });
     if (!is_item(event, "progress")) {

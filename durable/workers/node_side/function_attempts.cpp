@@ -9,6 +9,7 @@
 #include "durable/workers/protocol/run_fields.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
+#include "durable/workflows/step_outputs.hpp"
 
 #include <algorithm>
 
@@ -65,6 +66,10 @@ void function_attempts::poll() {
     own.attempts.update();
     if (!own.attempts.state.is_running()) unpark(own);
   }
+}
+
+void function_attempts::collect_outputs(std::vector<outputs::due_part>& to) {
+  for (const auto& [id, own] : functions_) workflows::collect_step_output(id, own.writer.get(), to);
 }
 
 void function_attempts::begin_turn(const workflows::run_history& history) {
@@ -182,6 +187,9 @@ void function_attempts::start(const std::string& id, const request& what, calls:
   next.pages.is_capnp = channel_.kind().manifest.is_capnp;
   next.result_type = what.spec.result_type;
   next.previous = what.place.grant;
+  next.output = outputs::make_attempt_output(channel_.actor.node, *channel_.actor.kind,
+                                             {.follows_others = so_far.may_have_effect});
+  own.set_writer(shared);
   add_heartbeats(so_far, what, next, task);
   if (std::exchange(own.needs_history, false) || what.place.grant == 0) add_history(what, next, task);
   if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
@@ -208,17 +216,19 @@ bool function_attempts::misses_execution(const task_event& event, grant_id previ
 bool function_attempts::on_event(task_event& event) {
   const auto found = std::static_pointer_cast<attempt>(tasks_.find(event.grant));
   if (!found) return false;
-  if (is_item(event, "read")) {
+  const bool was_open = found->end() == nullptr;
+  const bool is_write = tasks_.take_write(*found, event);
+  if (is_write && was_open == (found->end() == nullptr)) return true;
+  if (!is_write && is_item(event, "read")) {
     on_read(*found, event);
     return true;
   }
   auto& own = functions_.at(found->function);
-  const bool was_open = found->end() == nullptr;
   if (event.what != task_event::type::item) {
     tasks_.on_event(*found, event);
-  } else if (!is_item(event, "progress")) {
+  } else if (!is_write && !is_item(event, "progress")) {
     on_item(own, *found, event);
-  } else if (was_open) {
+  } else if (!is_write && was_open) {
     on_progress(own, *found, fields{event.content});
   }
   using type = calls::attempt_end::type;

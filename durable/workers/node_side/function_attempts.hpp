@@ -50,6 +50,7 @@ public:
   void park(const std::string& id, sequence at) { functions_.at(id).parked.push_back({at, at}); }
   // Resumes the calls for which a `waker` was called.
   void poll();
+  void collect_outputs(std::vector<outputs::due_part>& to);
   // The functions that a replay did not reach are tried again. Returns true if the code hung in that replay.
   bool drop_stopped();
   void forget(const std::string& id);

@@ -6,6 +6,7 @@
 #include "durable/workers/protocol/binary_text.hpp"
 #include "durable/workers/protocol/run_fields.hpp"
 #include "durable/workflows/execution.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
@@ -166,6 +167,10 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_ca
     out.answers = step_in(entry, "answers");
     if (entry.has("reason")) out.refusal = failure_in(entry, is_capnp);
   }
+  if (kind == step_kind::write) {
+    const auto body = entry.body("body");
+    out.input = std::make_shared<const workflows::value>(workflows::value{0, {body.begin(), body.end()}});
+  }
   is_capnp ? add_capnp_parts(entry, step, out) : add_json_parts(entry, step, out);
   add_options(entry, out);
   return out;
@@ -274,6 +279,7 @@ boost::json::object entry_fields(const history_entry& entry, item& to, bool is_c
     return out;
   }
   if (entry.since != 0) out["since"] = entry.since;
+  if (const auto user = workflows::user_of_entry(entry); !user.empty()) out["user"] = user;
   if (!entry.note.empty()) out["note"] = to.add_body(std::as_bytes(std::span{entry.note}));
   out["e"] = entry.what == history_entry::event::begun ? "begun" : "ended";
   out["at"] = entry.at;

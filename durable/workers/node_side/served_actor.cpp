@@ -186,7 +186,8 @@ public:
   }
 
   query_number start_query(const envelope_ptr& query) override {
-    if (text_property(query->properties(), property::type) == requests::poll_type) return 0;
+    if (!channel_.actor.kind->is_query(text_property(query->properties(), property::type).value_or("")))
+      return 0;
     const auto number = queries_.add(query);
     start_queries();
     return number;
@@ -198,7 +199,15 @@ public:
   }
 
   void run_query(raw_turn& turn) override {
-    if (!ended_query_.value().failure.empty()) throw turn_error{ended_query_->failure};
+    const auto& ended = ended_query_.value();
+    const auto has_field = [&ended](std::string_view name, const boost::json::value& value) {
+      const auto* const found = ended.result.head.if_contains(name);
+      return found != nullptr && *found == value;
+    };
+    if (has_field("readsUser", true)) turn.mark_user_read();
+    if (ended.is_unanswered) throw turn_postponed{ended.failure};
+    if (has_field("verdict", "rejected")) throw unreadable_message{ended.failure};
+    if (!ended.failure.empty()) throw turn_error{ended.failure};
     play_turn(ended_query_->result, turn);
     if (!turn.first_reply()) turn.reply_status(turn.caller(), requests::done_type, raw_turn::reply_way::now);
   }

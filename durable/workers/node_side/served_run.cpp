@@ -78,6 +78,8 @@ public:
     return std::exchange(news_, {});
   }
 
+  void collect_outputs(std::vector<outputs::due_part>& to) override { attempts_.collect_outputs(to); }
+
   void run(raw_turn& turn) override {
     restore_stop(turn);
     const auto& message = turn.message();

@@ -22,8 +22,10 @@ void each_declared_type(const kind_manifest& kind, const Visit& visit) {
 
 void add_other_types(const stored_service& service, served_kind& to) {
   for (const auto& release : service.releases) {
-    if (const auto* const other = release.manifest->find_kind(to.manifest.name))
-      each_declared_type(*other, [&to](const std::string& type) { to.other_types.insert(type); });
+    const auto* const other = release.manifest->find_kind(to.manifest.name);
+    if (other == nullptr) continue;
+    each_declared_type(*other, [&to](const std::string& type) { to.other_types.insert(type); });
+    for (const auto& [name, rule] : other->outputs) to.other_outputs.insert_or_assign(name, rule);
   }
   each_declared_type(to.manifest, [&to](const std::string& type) { to.other_types.erase(type); });
 }
@@ -80,6 +82,8 @@ std::shared_ptr<const actor_kind> make_stored_kind(const access_registry& access
   out->name = name;
   out->shards = release->shard_rule_of(served.manifest);
   set_stored_options(served.manifest, *out);
+  out->outputs = served.manifest.outputs;
+  out->outputs.insert(served.other_outputs.begin(), served.other_outputs.end());
   out->served = std::make_shared<const served_kind>(std::move(served));
   add_served_handlers(*out);
   return out;

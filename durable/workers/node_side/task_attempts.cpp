@@ -6,6 +6,7 @@
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/kinds/crash_log.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/outputs/attempt_output.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
 namespace posthorn::workers {
@@ -62,6 +63,31 @@ void task_attempts::on_event(calls::attempt& which, const task_event& event) {
            ? report_missed_heartbeat(channel_.actor.node, channel_.actor.kind->name, limits.heartbeat_timeout)
            : "the " + std::string{noun_} + " timed out after " + std::to_string(limits.timeout) + " ms"},
       code_state::running);
+}
+
+bool task_attempts::take_write(calls::attempt& which, const task_event& event) {
+  const auto& head = event.content.head;
+  if (const auto* const what = head.if_contains("what");
+      !is_item(event, "read") || what == nullptr || *what != "write")
+    return false;
+  const auto* const id = head.if_contains("id");
+  // The item's memory does not outlive it.
+  const auto confirm = [router = channel_.router, grant = event.grant,
+                        number =
+                            id != nullptr ? boost::json::value(*id, {}) : nullptr](const std::string& error) {
+    item value{.head = {{"t", "value"}, {"id", number}}};
+    if (!error.empty()) value.head["error"] = error;
+    router->answer(grant, std::move(value));
+  };
+  auto part = outputs::output_part::in(head);
+  const auto why = which.end() != nullptr ? "the attempt has ended"
+                   : !part                ? "a write needs values, each with the fields 'output' and 'json'"
+                   : !which.output        ? std::string{outputs::no_outputs_reason}
+                                          : which.output->add(std::move(part->values), confirm);
+  if (why.empty()) return true;
+  confirm(why);
+  if (which.end() == nullptr) on_invalid(which, invalid_item{why});
+  return true;
 }
 
 void task_attempts::on_result(calls::attempt& which, const fields& result,

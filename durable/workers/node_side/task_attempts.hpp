@@ -26,6 +26,8 @@ public:
   [[nodiscard]] std::shared_ptr<calls::attempt> find(grant_id grant) const;
   // Takes any event but an item.
   void on_event(calls::attempt& which, const task_event& event);
+  // Takes a `read` item that writes to outputs, and answers it later. Returns false for any other event.
+  bool take_write(calls::attempt& which, const task_event& event);
   // `take_result` reads the result of an attempt that is done, and may throw `invalid_item`.
   void on_result(calls::attempt& which, const fields& result, const std::function<void()>& take_result);
   void on_end(calls::attempt& which, calls::attempt_end how,

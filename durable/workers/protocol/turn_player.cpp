@@ -54,6 +54,7 @@ private:
       return turn_.map_put(effect.text("map"), effect.text("key"), {{}, effect.body("body")});
     if (what == "erase") return turn_.map_erase(effect.text("map"), effect.text("key"));
     if (what == "clear") return turn_.map_clear(effect.text("map"));
+    if (what == "write") return write(effect);
     if (what == "stash") return turn_.stash();
     if (what == "unstash") return turn_.unstash_all();
     if (what == "forget") return turn_.forget();
@@ -64,6 +65,11 @@ private:
       if (what == "event") return record(effect);
     }
     throw invalid_item{"this node does not know it"};
+  }
+
+  void write(const fields& effect) {
+    const auto body = effect.body("body");
+    turn_.write_raw(effect.text("output"), {reinterpret_cast<const char*>(body.data()), body.size()});
   }
 
   void record(const fields& effect) {
@@ -129,7 +135,7 @@ private:
     const auto caller = reply_address::parse(handle);
     if (!caller) throw turn_error{"a reply needs a handle that turn.defer() has returned"};
     const auto way = cpp_flag(effect, "bySend") ? raw_turn::reply_way::sent : raw_turn::reply_way::deferred;
-    if (effect.has("error")) return turn_.reply_error(*caller, effect.text("error"), way);
+    if (effect.has("error")) return turn_.reply_rejection(*caller, effect.text("error"), way);
     if (!effect.has("body")) return turn_.reply_status(*caller, requests::done_type, way);
     turn_.reply_raw(*caller, is_cpp_ ? message_of(effect, /*is_reply=*/true) : result_in(effect, "body"),
                     way);

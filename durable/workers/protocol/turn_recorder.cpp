@@ -143,6 +143,12 @@ void turn_recorder::send_question(const std::string& id, std::string_view to, co
   add(std::move(effect));
 }
 
+void turn_recorder::append_output(std::string_view output, std::string_view json) {
+  add({{"do", "write"},
+       {"output", text(output)},
+       {"body", result_.add_body(std::as_bytes(std::span{json}))}});
+}
+
 void turn_recorder::on_stash() { add({{"do", "stash"}}); }
 void turn_recorder::on_forget() { add({{"do", "forget"}}); }
 

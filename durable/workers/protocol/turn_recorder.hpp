@@ -75,6 +75,7 @@ private:
   [[nodiscard]] std::string ask_prefix() const override;
   void send_question(const std::string& id, std::string_view to, const typed_message& question,
                      std::chrono::milliseconds within, const typed_message* late) override;
+  void append_output(std::string_view output, std::string_view json) override;
   void on_stash() override;
   void on_forget() override;
 

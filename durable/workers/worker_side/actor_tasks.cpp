@@ -94,6 +94,7 @@ private:
 
   void send(item out, std::size_t at) {
     out.head["at"] = at;
+    if (has_read_user_ && what_ == "query") out.head["readsUser"] = true;
     task_.send(std::move(out), ends_);
   }
 
@@ -141,7 +142,13 @@ private:
                         caller ? std::move(*caller) : later_caller_of(name_, message, {}),
                         std::string{ask_prefix_} + std::to_string(at) + '-'},
                        reads};
-    (*handle)(turn, message.body(), turn.format());
+    try {
+      (*handle)(turn, message.body(), turn.format());
+    } catch (...) {
+      has_read_user_ = turn.has_read_user();
+      throw;
+    }
+    has_read_user_ = turn.has_read_user();
     auto out = turn.finish();
     if (!turn.rejected() && !is_query) take_outcome(turn, out);
     return out;
@@ -185,6 +192,7 @@ private:
   std::size_t first_envelope_ = 0;
   bool exists_ = given_.has("state") || given_.flag("exists");
   bool ends_ = false;  // no further message of the task runs
+  bool has_read_user_ = false;
 };
 
 }  // namespace

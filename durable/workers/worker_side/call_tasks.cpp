@@ -3,6 +3,7 @@
 #include "base/exception_text.hpp"
 #include "durable/activities/running_call.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/outputs/attempt_output.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/binary_text.hpp"
@@ -77,6 +78,83 @@ private:
   std::jthread timer_;
 };
 
+// This class sends what the code writes to outputs. Its thread starts with the first value.
+class output_sender {
+public:
+  explicit output_sender(worker_task& task) : task_{task} {}
+  ~output_sender() { output->close(); }
+  output_sender(const output_sender&) = delete;
+  output_sender& operator=(const output_sender&) = delete;
+
+  // Call it before the result. It waits until the node has all values.
+  void finish() {
+    {
+      const std::lock_guard guard{state_->mutex};
+      state_->start = nullptr;
+    }
+    thread_ = {};
+  }
+
+private:
+  // The code's threads may outlive the task.
+  struct shared_state {
+    std::mutex mutex;  // guards the rest
+    std::condition_variable_any changed;
+    std::function<void()> start;
+    bool has_news = false;
+  };
+
+  void run(const std::stop_token& until) {
+    constexpr std::chrono::milliseconds interval{50};
+    for (bool is_last = false; !is_last;) {
+      const auto next_at = std::chrono::steady_clock::now() + interval;
+      is_last = until.stop_requested();
+      send();
+      std::unique_lock lock{state_->mutex};
+      state_->changed.wait_until(lock, until, next_at, [] { return false; });
+      if (!output->has_part())
+        state_->changed.wait(lock, until, [this] { return std::exchange(state_->has_news, false); });
+    }
+  }
+
+  void send() try {
+    const auto part = output->take();
+    if (!part) return;
+    (void)task_.read({{"what", "write"}, {"values", part->json().at("values")}});
+    output->on_stored();
+  } catch (const task_aborted&) {
+    output->close();
+  } catch (const std::exception& e) {
+    output->close(e.what());
+  }
+
+  [[nodiscard]] outputs::attempt_output::settings settings() {
+    state_->start = [this] {
+      if (!thread_.joinable()) thread_ = std::jthread{[this](const std::stop_token& until) { run(until); }};
+    };
+    return {.check =
+                [](std::string_view name, std::string_view json) {
+                  const auto why = problem_of_output_value(json);
+                  return why.empty() ? why : "a value of the output '" + std::string{name} + "' " + why;
+                },
+            .wake =
+                [state = state_] {
+                  const std::lock_guard guard{state->mutex};
+                  state->has_news = true;
+                  if (state->start) state->start();
+                  state->changed.notify_one();
+                }};
+  }
+
+  worker_task& task_;
+  const std::shared_ptr<shared_state> state_ = std::make_shared<shared_state>();
+  std::jthread thread_;
+
+public:
+  const std::shared_ptr<outputs::attempt_output> output =
+      std::make_shared<outputs::attempt_output>(settings());
+};
+
 std::shared_ptr<running_call> running_call_in(const fields& task) {
   auto call = std::make_shared<running_call>();
   call->request.attempts = static_cast<std::uint16_t>(task.number_or("attempts"));
@@ -148,7 +226,10 @@ std::optional<item> run_with_heartbeats(worker_task& task, running_call& call,
   call.send_heartbeat = [heartbeats](std::optional<std::string_view> progress) { heartbeats->add(progress); };
   const std::stop_callback on_abort{task.abort_token(), [&call] { call.stop.request_stop(); }};
   if (call.stop.stop_requested()) return std::nullopt;
+  output_sender values{task};
+  call.output = values.output;
   auto result = result_of_code(code);
+  values.finish();
   heartbeats->close();
   return result;
 }

@@ -4,6 +4,7 @@
 #include "base/time_span.hpp"
 #include "durable/workers/protocol/binary_text.hpp"
 #include "durable/workers/protocol/run_fields.hpp"
+#include "durable/workflows/run_senders.hpp"
 
 #include <algorithm>
 
@@ -116,6 +117,7 @@ history_entry history_entry_in(const fields& entry) {
   } else {
     throw invalid_item{"this version knows no entry " + in_quotes(cut_between_characters(what, 100))};
   }
+  workflows::set_user_of_entry(out, entry.text_or("user"));
   return out;
 }
 

@@ -130,6 +130,7 @@ result<kind_manifest> describe_served_kind(const actor_kind& kind) {
   if (auto checked = check_rules_are_portable(kind); !checked) return checked.error();
   if (auto described = describe_handlers(kind, out); !described) return described.error();
   describe_mailboxes(kind, out);
+  out.outputs = kind.outputs;
   if (out.is_workflow) {
     out.retention = kind.workflow->retention.count();
     out.reuse = kind.workflow->reuse;

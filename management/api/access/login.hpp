@@ -15,6 +15,10 @@
 #include <string>
 #include <string_view>
 
+namespace posthorn::live {
+struct token_holder;
+}
+
 namespace posthorn::http {
 
 // The user that a client claims to be. Without a password, its certificate has shown it.
@@ -29,7 +33,8 @@ struct claim {
 // An authenticated user.
 struct caller {
   std::string name;
-  identity_ptr external{};  // null for a local user
+  identity_ptr external{};                             // null for a local user
+  std::shared_ptr<const live::token_holder> holder{};  // If it is set, `name` is the issuer of its token.
 
   [[nodiscard]] std::string account() const { return account_name(name, external.get()); }
   [[nodiscard]] std::string label() const { return account_label(account()); }

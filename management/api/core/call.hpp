@@ -28,6 +28,10 @@
 #include <string>
 #include <string_view>
 
+namespace posthorn::live {
+struct token_holder;
+}
+
 namespace posthorn::http {
 
 class cluster_view;
@@ -88,6 +92,8 @@ struct call {
   // Null for a local user. Otherwise `who->name` may also be the name of an unrelated local user, so handlers use
   // `permissions` and `account`, and never look that name up.
   identity_ptr external{};
+  // Null unless the request has a call token. `who` is then the token's issuer.
+  std::shared_ptr<const live::token_holder> holder{};
 
   // The segment of the path that the pattern gives this name. Null: there is no such name in the pattern.
   [[nodiscard]] const std::string* find(std::string_view name) const;

@@ -2,6 +2,7 @@
 
 #include "access/directory_admin.hpp"
 #include "base/readable_text.hpp"
+#include "durable/live/token_gate.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "net/http/query.hpp"
 
@@ -29,6 +30,7 @@ void pass_call(const call& asked, node_number to, const request& what, std::chro
                std::function<void(result<response>)> answer) {
   auto& cluster = *asked.node.cluster;
   passed_call passed{asked.account(), what};
+  if (asked.holder) return cluster.pass(to, {{}, what, asked.holder->text}, within, std::move(answer));
   if (!uses_registry(asked.external.get())) {
     passed.encoded_identity = encode_identity(*asked.external);
     return cluster.pass(to, std::move(passed), within, [answer = std::move(answer)](result<response> told) {

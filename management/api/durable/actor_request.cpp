@@ -6,6 +6,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
+#include "durable/live/token_gate.hpp"
 #include "net/http/structured_string.hpp"
 
 #include <atomic>
@@ -75,6 +76,9 @@ actor_request::actor_request(const call& asked, std::string actor, typed_json me
                                                                                    std::move(message.json),
                                                                                    true} {
   order_.external = asked.external;
+  order_.user_text =
+      asked.holder ? asked.holder->user_text : user_text_of(asked.who->name, asked.external.get());
+  account_ = asked.holder ? asked.holder->account : asked.account();
   order_.properties.type = std::move(message.type);
   order_.properties.content_type = "application/json";
   order_.properties.delivery_mode = std::uint8_t{2};
@@ -98,17 +102,18 @@ void actor_request::set_key(const std::string& key) {
 
 // Version 0.4 keeps the quotes. So they stay while a member runs it, and its records remain valid.
 std::string actor_request::digest_of_key(std::string_view key) {
-  const auto account = account_name(order_.user, order_.external.get());
-  auto as_given = requests::scoped_digest(account, key);
+  auto as_given = requests::scoped_digest(account_, key);
   const auto bare = structured_string_in(key);
   if (!bare || bare->empty() || !actors_->supports_0_5()) return as_given;
   set_header(requests::former_key_header, field_value::of_string(std::move(as_given)));
-  return requests::scoped_digest(account, *bare);
+  return requests::scoped_digest(account_, *bare);
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
 
-void actor_request::name_user() { set_header(sending_user_header, field_value::of_string(order_.user)); }
+void actor_request::name_user() {
+  if (!actors_->supports_0_5()) set_header(sending_user_header, field_value::of_string(order_.user));
+}
 
 // `done` gets nullopt when the message is durable.
 void actor_request::publish(std::function<void(std::optional<response>)> done) const {

@@ -43,7 +43,7 @@ public:
   // The actor sees a hash of the key and the user's name, so that users cannot read each other's replies.
   void set_key(const std::string& key);
   void require_reply();
-  // Sets `sending_user_header`, which a run records as the sender.
+  // Sets `sending_user_header` while a member of version 0.4 needs it to record the sender.
   void name_user();
   void set_header(std::string_view name, field_value value);
   void set_deadline(std::chrono::milliseconds within) { order_.deadline = within; }
@@ -78,6 +78,7 @@ private:
   durable_view* actors_;
   response (*refuse_)(const refusal&);
   publish_order order_;
+  std::string account_;
 };
 
 }  // namespace posthorn::http

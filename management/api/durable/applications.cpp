@@ -18,6 +18,7 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/durable/call_limits.hpp"
+#include "management/api/durable/call_tokens.hpp"
 #include "management/api/durable/openapi.hpp"
 #include "management/api/durable/run_request.hpp"
 #include "management/api/durable/schedules.hpp"
@@ -120,16 +121,19 @@ response response_of_reply(const std::optional<typed_json>& reply, const std::st
 }
 
 void respond_with_reply(actor_request&& request, const actor_request::call_terms& terms, std::string url,
-                        const responder& answer) {
+                        const call& asked, const responder& answer) {
   auto reason = request.wait_reason();
-  std::move(request).start_call(terms, [url = std::move(url), answer, why = std::move(reason),
-                                        waits = terms.within.count() != 0](const auto& how) {
-    if (const auto* const no = std::get_if<refusal>(&how)) return answer(refusal_for_application(*no));
-    const auto& reply = std::get<std::optional<typed_json>>(how);
-    if (waits && !reply) return answer(reply_is_late(url, why()));
-    const bool is_conflict = reply && reply->type == requests::conflict_type;
-    answer(waits || is_conflict ? response_of_reply(reply, url) : reply_is_pending(url));
-  });
+  std::move(request).start_call(
+      terms, [url = std::move(url), answer, why = std::move(reason), waits = terms.within.count() != 0,
+              is_holder = asked.holder != nullptr](const auto& how) {
+        if (const auto* const no = std::get_if<refusal>(&how)) return answer(refusal_for_application(*no));
+        const auto& reply = std::get<std::optional<typed_json>>(how);
+        if (waits && !reply) return answer(reply_is_late(url, why()));
+        if (is_holder && waits && reply->type == error_reply_type)
+          return answer(response_of_reply(typed_json{reply->type, live::error_for_holder(reply->json)}, url));
+        const bool is_conflict = reply && reply->type == requests::conflict_type;
+        answer(waits || is_conflict ? response_of_reply(reply, url) : reply_is_pending(url));
+      });
 }
 
 result<typed_json> message_of_application(const call& asked, const kind_description& kind) {
@@ -150,6 +154,7 @@ result<typed_json> message_of_application(const call& asked, const kind_descript
 }  // namespace
 
 std::optional<response> refusal_to_call(const call& asked) {
+  if (auto refused = refusal_to_holder(asked)) return refused;
   const auto actor = actor_in_path(asked);
   const auto given = asked.permissions("/");
   const bool is_served = asked.access->service_of_kind(asked["kind"]) != nullptr;
@@ -172,6 +177,7 @@ void call_actor(const call& asked, const responder& answer) {
   const auto seconds = given.number("wait", 0, actor_request::wait_max.count());
   const auto reuse = asked["message"] == kind.input ? given.text("reuse") : std::nullopt;
   const auto deadline_text = given.text("deadline");
+  if (asked.holder) (void)given.text("access_token");
   if (const auto wrong = given.fault()) return answer(error_response(*wrong));
   const auto deadline = deadline_text ? deadline_in(*deadline_text) : std::nullopt;
   if (deadline_text && !deadline)
@@ -193,7 +199,7 @@ void call_actor(const call& asked, const responder& answer) {
   if (is_query || !asked.node.durable->supports_keys()) {
     request.require_reply();  // A key implies this.
     if (wait.count() != 0 && is_query)
-      return respond_with_reply(std::move(request), {.within = wait}, "", answer);
+      return respond_with_reply(std::move(request), {.within = wait}, "", asked, answer);
     if (wait.count() != 0)
       return request.ask(
           wait, [answer](const auto& reply) { answer(response_of_reply(reply, "")); }, answer);
@@ -204,7 +210,7 @@ void call_actor(const call& asked, const responder& answer) {
   }
   const auto& own_key = asked.request.idempotency_key;
   const auto key = own_key ? *own_key : new_idempotency_key();
-  respond_with_reply(std::move(request), {key, !own_key, wait}, url_of_reply(asked, key), answer);
+  respond_with_reply(std::move(request), {key, !own_key, wait}, url_of_reply(asked, key), asked, answer);
 }
 
 void show_actor_reply(const call& asked, const responder& answer) {
@@ -215,7 +221,8 @@ void show_actor_reply(const call& asked, const responder& answer) {
     return answer(response_of_reply(typed_json{std::string{requests::unknown_type}, "{}"}, url));
   actor_request poll{
       asked, actor_in_path(asked), {std::string{requests::poll_type}, "{}"}, refusal_for_application};
-  respond_with_reply(std::move(poll), {.key = asked["key"], .within = actor_request::wait_max}, url, answer);
+  respond_with_reply(std::move(poll), {.key = asked["key"], .within = actor_request::wait_max}, url, asked,
+                     answer);
 }
 
 response show_openapi(const call& asked) {
