@@ -27,7 +27,7 @@ class AsyncWatch(AsyncPolls[T]):
 
     @property
     def is_stale(self) -> bool:
-        """Whether the last result may be out of date, because no worker, leader or connection is available."""
+        """Whether the last result may be out of date, because the node is unreachable or cannot run the query."""
         call = self._call
         return self._is_stale or (call is not None and call.is_interrupted)
 
@@ -64,7 +64,7 @@ class Watch(Polls[T]):
 
     @property
     def is_stale(self) -> bool:
-        """Whether the last result may be out of date, because no worker, leader or connection is available.
+        """Whether the last result may be out of date, because the node is unreachable or cannot run the query.
 
         It changes while the consumer waits, so another thread may show it.
         """

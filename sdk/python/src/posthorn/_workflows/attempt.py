@@ -159,14 +159,6 @@ class Attempt:
         self._raise_if_aborted()
         return self._writer.add(output.name, body)
 
-    async def _finish_writes(self) -> None:
-        """An attempt must not succeed with only some of its values."""
-        self._writer.close()
-        if self._call.outputs is None:
-            # The node may refuse the outputs of an activity.
-            await self._writer.drain(0)
-        self._writer.check()
-
     async def _run(self) -> Any:
         """Returns the function's value, or `_NOT_STARTED` if the attempt was aborted before its start."""
         task, value = self._task, _NOT_STARTED
@@ -265,8 +257,8 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         value = await current._run()
         if value is _NOT_STARTED:
             return None
-        if current._writer.has_written:
-            await current._finish_writes()
+        # An attempt must not succeed with only some of its values.
+        current._writer.check()
         result = _result_of_value(task, call, work, value, what)
         # The node retracts the values of a lost attempt, so its function must run again.
         if not (current._has_noticed_abort or current._writer.has_written):

@@ -32,7 +32,7 @@ class OutputWriter:
         """The size of the unsent values and of the open batches."""
         self._open_count = 0
         self._timer: asyncio.TimerHandle | None = None
-        self._waiting: list[tuple[int, Future[None]]] = []
+        self._waiting: list[Future[None]] = []
         self._failure: str | None = None
         self._is_closed = False
 
@@ -55,13 +55,13 @@ class OutputWriter:
             self._task.host.threads.post(self._send_unless_paused)
         return is_full
 
-    async def drain(self, size: int = _UNANSWERED_MAX) -> None:
-        """Waits until at most `size` bytes are unanswered. Raises the error of any write."""
+    async def drain(self) -> None:
+        """Waits until the buffer has space. Raises the error of any write."""
         drained: Future[None] = Future()
         with self._lock:
-            must_wait = self._unanswered > size and self._failure is None
+            must_wait = self._unanswered > _UNANSWERED_MAX and self._failure is None
             if must_wait:
-                self._waiting.append((size, drained))
+                self._waiting.append(drained)
         if must_wait:
             await self._task.host.environment.wait_for(drained)
         self.check()
@@ -131,9 +131,9 @@ class OutputWriter:
                 self._unanswered -= size
             elif self._failure is None:
                 self._failure = failure
+            if self._failure is None and self._unanswered > _UNANSWERED_MAX:
+                return
             waiting, self._waiting = self._waiting, []
-            for limit, drained in waiting:
-                if self._failure is None and self._unanswered > limit:
-                    self._waiting.append((limit, drained))
-                elif drained.set_running_or_notify_cancel():
-                    drained.set_result(None)
+        for drained in waiting:
+            if drained.set_running_or_notify_cancel():
+                drained.set_result(None)
