@@ -203,8 +203,8 @@ export class TestNode {
 
 let browser: Browser | null = null;
 
-async function theBrowser(): Promise<Browser> {
-  browser ??= await chromium.launch({
+export function launchBrowser(): Promise<Browser> {
+  return chromium.launch({
     executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
     args: [
       '--disable-gpu',
@@ -215,6 +215,10 @@ async function theBrowser(): Promise<Browser> {
       '--disable-sync',
     ],
   });
+}
+
+async function theBrowser(): Promise<Browser> {
+  browser ??= await launchBrowser();
   return browser;
 }
 
@@ -294,7 +298,7 @@ export async function lookFromOutside(
 /** The files come from a folder of `bundle.py`, so that a change to a page needs no new node. */
 async function serveFolder(context: BrowserContext, folder: string): Promise<void> {
   await context.grantPermissions(['local-network-access']);
-  await context.route(/^http:\/\/[^/]+\/(?!api\/)/, route => {
+  await context.route(/^http:\/\/[^/]+\/(?!api\/|actors\/.*\/outputs\/)/, route => {
     const { pathname } = new URL(route.request().url());
     return route.fulfill({ path: join(folder, pathname.startsWith('/assets/') ? pathname : 'index.html') });
   });
