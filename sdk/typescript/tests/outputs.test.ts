@@ -75,13 +75,16 @@ test('the deploy check replays writes, and finds one that was removed', async t 
 
 for (const fault of ['throw', 'killWorker', 'crash'] as const) {
   test(`the values of an attempt are retracted after ${fault}`, async t => {
+    // A node that crashes does not count the attempts that it has lost.
+    const numbers = [0, 1].values();
     const job = workflow('job', { outputs: [text] }, async w => {
-      await w.step('model', async ({ write, attempts, heartbeat }) => {
-        await write(text, `a${attempts}`);
+      await w.step('model', async ({ write, heartbeat }) => {
+        const attempt = numbers.next().value;
+        await write(text, `a${attempt}`);
         heartbeat();
         await node.sleep('1s');
-        if (fault === 'throw' && attempts === 0) throw new Error('down');
-        await write(text, `b${attempts}`);
+        if (fault === 'throw' && attempt === 0) throw new Error('down');
+        await write(text, `b${attempt}`);
       });
     });
     const node: TestNode = await virtualNode(t, [job]);
