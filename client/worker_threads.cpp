@@ -42,7 +42,8 @@ public:
     owner_.leave_place(*this);
     computes_since = clock::time_point::max();
     changed_.wait(held, [this] { return value_ || aborted_at; });
-    computes_since = clock::now();
+    // A function reads only to write to an output, and may block for any time.
+    if (!is_call) computes_since = clock::now();
     auto value = std::exchange(value_, std::nullopt);
     if (!value) throw task_aborted{};
     if (const fields answer{*value}; answer.has("error")) throw turn_error{std::string{answer.text("error")}};

@@ -248,6 +248,8 @@ private:
   void review(poll_group& group) {
     const auto now = node_.now();
     const bool has_polls = !group.waiters.empty();
+    // The next poll gets its own grace.
+    if (!has_polls && std::exchange(group.missing_at, no_time) != no_time) group.is_outdated = true;
     const bool needs_query = has_polls && group.is_outdated && group.query == 0 && group.of.is_followed;
     if (needs_query && group.next_query_at <= now) start_query(group, now);
     const bool is_unsure = has_polls && (group.query != 0 || group.is_outdated);

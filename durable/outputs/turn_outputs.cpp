@@ -75,9 +75,10 @@ void set_retention_timer(const raw_turn& turn, std::string_view output, output_l
 void count_output_events(const raw_turn& turn, std::string_view type, std::size_t count) {
   const auto& in = turn.context();
   in.node.system.metrics()
-      .counter_instance(
-          "posthorn", "output-events", {{"kind", in.kind.name}, {"type", {type.data(), type.size()}}},
-          "Values that were written to outputs, and attempts whose values were retracted.", "1", true)
+      .counter_family("posthorn", "output-events", {"kind", "type"},
+                      "Values that were written to outputs, and attempts whose values were retracted.", "1",
+                      true)
+      ->get_or_add({{"kind", in.kind.name}, {"type", {type.data(), type.size()}}})
       ->inc(static_cast<std::int64_t>(count));
 }
 

@@ -201,6 +201,13 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
   check_send_delay(with.delay);
+  // The SDKs name an activity by its kind.
+  if (must_exist && to.find('/') == std::string_view::npos && p_.where.find_queue(to) == nullptr) {
+    const auto kind = kinds_of(p_.node).find_kind(to);
+    if (const auto queue = kind && kind->is_activity() ? address_of_activity(to) : "";
+        queue.find('/') != queue.npos)
+      return post_raw(queue, m, with, must_exist);
+  }
   auto named = with;
   field_table sender;
   if (must_exist && !with.with_reply_to && with.headers == nullptr && may_be_run(*this, to)) {

@@ -38,18 +38,4 @@ std::string sender_of_message(const raw_turn& turn) {
   return {client_sender};
 }
 
-std::string_view user_of_entry(const history_entry& entry) noexcept {
-  if (entry.what == history_entry::event::begun) return user_in_sender(entry.spec.receiver);
-  return entry.outcome.result ? user_in_sender(entry.outcome.result->sender) : std::string_view{};
-}
-
-void set_user_of_entry(history_entry& entry, std::string_view user_text) {
-  if (user_text.empty()) return;
-  if (entry.what == history_entry::event::begun) entry.spec.receiver = sender_of_user(user_text);
-  if (!entry.outcome.result) return;
-  auto copy = std::make_shared<value>(*entry.outcome.result);
-  copy->sender = sender_of_user(user_text);
-  entry.outcome.result = std::move(copy);
-}
-
 }  // namespace posthorn::workflows

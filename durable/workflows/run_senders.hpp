@@ -29,7 +29,17 @@ inline constexpr char user_sender = 'u';
   return user_text.empty() ? std::string{} : user_sender + std::string{user_text};
 }
 // These two get and set the user text of a `begun` entry, and of the end of a signal or an update.
-[[nodiscard]] std::string_view user_of_entry(const history_entry& entry) noexcept;
-void set_user_of_entry(history_entry& entry, std::string_view user_text);
+[[nodiscard]] inline std::string_view user_of_entry(const history_entry& entry) noexcept {
+  if (entry.what == history_entry::event::begun) return user_in_sender(entry.spec.receiver);
+  return entry.outcome.result ? user_in_sender(entry.outcome.result->sender) : std::string_view{};
+}
+inline void set_user_of_entry(history_entry& entry, std::string_view user_text) {
+  if (user_text.empty()) return;
+  if (entry.what == history_entry::event::begun) entry.spec.receiver = sender_of_user(user_text);
+  if (!entry.outcome.result) return;
+  auto copy = std::make_shared<value>(*entry.outcome.result);
+  copy->sender = sender_of_user(user_text);
+  entry.outcome.result = std::move(copy);
+}
 
 }  // namespace posthorn::workflows

@@ -96,6 +96,8 @@ effect_rights::answer effect_rights::check_send(std::string_view to) const {
     // Write on the default exchange reaches every queue, as it does over AMQP.
     if (may->permissions().allows(permission::write, to) || !may->publish(""))
       return may.sends(node_, where).check_address(to);
+  } else if (const auto kind = node_.actors->find_kind(to); kind && kind->is_activity()) {
+    return check_activity(to);
   } else if (!is_internal_actor(to) && may_send_to_actor(may, node_, to)) {
     return std::nullopt;
   }

@@ -50,6 +50,13 @@ bool polling::cancel(std::int64_t id) {
   return true;
 }
 
+void polling::enforce_rights() {
+  for (auto one = open_.begin(); one != open_.end();) {
+    const auto& [id, own] = *one++;
+    if (!check_rights(id, own)) cancel(id);
+  }
+}
+
 // The polls of a group share one answer, so those that wait here need no copy.
 void polling::write_waiting() {
   std::size_t count = 0;

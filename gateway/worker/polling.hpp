@@ -20,6 +20,8 @@ public:
   bool cancel(std::int64_t id);
   // Sends the answers that have waited for room in the connection's output.
   void write_waiting();
+  // Ends the polls for which the user has lost the right.
+  void enforce_rights();
   [[nodiscard]] bool empty() const noexcept { return open_.empty(); }
 
 private:

@@ -316,6 +316,7 @@ void session::on_drained() {
 void session::on_permissions_changed() {
   if (serving_) serving_->enforce_rights();
   if (guard_) guard_->check_token();
+  if (polling_ && !client_.is_closing()) client_.handle().post([this] { polling_->enforce_rights(); });
 }
 
 void session::on_close_request(gateway::end_cause, const std::string& reason) {

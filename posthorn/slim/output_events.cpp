@@ -19,7 +19,7 @@ result<detail::json_output_event> output_event_in(std::string_view json) {
   const auto members = json_members(json, output_depth_max);
   if (!members) return corrupted("an event of an output is not a JSON object");
   detail::json_output_event out;
-  boost::json::value head{boost::json::object_kind};
+  boost::json::value head(boost::json::object_kind);
   for (const auto& [name, text] : *members) {
     // Parsing and printing a value could change its numbers.
     if (name == "value") {

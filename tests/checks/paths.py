@@ -21,7 +21,7 @@ HEADING = re.compile(r"^#+ +(.*?) *#*$")
 NAMED = r"(?<![\w/.:$%~<>=@-])(?:{})/[\w./*<>-]*"
 SOURCES = {".hpp": "//", ".cpp": "//", ".capnp": "#", ".py": "#", ".sh": "#", ".build": "#", ".ts": "//", ".mjs": "//"}
 # These come with a build: targets, the sources that bootstrap.sh fetches, and the modules of the npm package.
-BUILT = re.compile(r"ninja -C \S+ \S+|subprojects/packagecache/\S*|sdk/typescript/(?:dist|node_modules)\S*|posthorn/(?:opentelemetry|register|testing)(?![\w.])")
+BUILT = re.compile(r"ninja -C \S+ \S+|subprojects/packagecache/\S*|sdk/typescript/(?:dist|node_modules)\S*|posthorn/(?:browser|opentelemetry|register|testing)(?![\w.])")
 # Files that come and go with a build stand in the tree as what they are made of.
 MADE = {".capnp.h": ".capnp", ".capnp.c++": ".capnp"}
 

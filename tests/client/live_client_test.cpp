@@ -299,7 +299,8 @@ TEST_CASE("a client follows a run's progress and output, without the failed atte
   REQUIRE(second.cancel());
   CHECK(fails(cancelled.next(patience), errc::refused, error_detail::rejected));
   CHECK(fails(guest.read(answer["1"], lines).next(patience), errc::refused, error_detail::not_found));
-  CHECK(fails(guest.read(answer["1"], output_handle<bank::Line>{"text"}).next(patience), errc::corrupted));
+  constexpr output_handle<bank::Line> text_as_lines{"text"};
+  CHECK(fails(guest.read(answer["1"], text_as_lines).next(patience), errc::corrupted));
 }
 
 TEST_CASE("watches and readers go on after a restart of the node and the expiry of a token", "[live]") {

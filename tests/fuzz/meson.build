@@ -60,7 +60,8 @@ fuzz_libraries = {
       'cluster/schema/schema_succession.cpp', 'cluster/schema/schema_topics.cpp', 'cluster/schema/topology_difference.cpp'],
     'libraries': ['access'],
   },
-  'http': {'sources': ['net/http/connection_table.cpp', 'net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'],
+  'http': {'sources': ['net/http/connection_table.cpp', 'net/http/message.cpp', 'net/http/session.cpp', 'net/http/session_events.cpp',
+      'net/tls.cpp'],
     'packages': ['openssl']},
   'shovel': {
     'sources': ['access/links/link_uri.cpp', 'gateway/links/declarations.cpp', 'gateway/links/link_client.cpp',

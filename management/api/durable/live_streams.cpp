@@ -30,23 +30,6 @@ std::string sent_event(std::string_view name, std::string_view id, std::string_v
   return out + "\n\n";
 }
 
-// The text of each event is passed on as it is, so that no number changes. No string in JSON has a bare quote, so
-// counting brackets outside of strings finds the elements.
-std::vector<std::string_view> output_events_in(std::string_view array) {
-  std::vector<std::string_view> out;
-  std::size_t depth = 0, begin = 0;
-  bool is_in_string = false;
-  for (std::size_t at = 0; at < array.size(); ++at) {
-    const char c = array[at];
-    if (is_in_string && c == '\\') ++at;
-    if (c == '"') is_in_string = !is_in_string;
-    if (is_in_string) continue;
-    if (c == '{' && depth++ == 0) begin = at;
-    if (c == '}' && --depth == 0) out.push_back(array.substr(begin, at + 1 - begin));
-  }
-  return out;
-}
-
 class poll_stream final : public event_stream, public std::enable_shared_from_this<poll_stream> {
 public:
   poll_stream(const call& asked, live::poll first, live::token_holder::slot slot)
@@ -157,7 +140,9 @@ private:
   [[nodiscard]] news news_of_output(std::string_view events) {
     constexpr std::string_view before_cursor = R"("cursor":")";
     news out;
-    for (const auto event : output_events_in(events)) {
+    // The text of each event is passed on as it is, so that no number changes.
+    for (const auto event :
+         json_elements(events, output_rule::value_depth_max + 2).value_or(std::vector<std::string_view>{})) {
       const auto rest = event.substr(event.find(before_cursor) + before_cursor.size());
       poll_.after = rest.substr(0, rest.find('"'));
       out.is_last = event.starts_with(R"({"type":"end")");
