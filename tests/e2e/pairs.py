@@ -17,6 +17,7 @@ LEFT_OUT = {
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
     "cluster_stored_states.py repeats them on three nodes": ["stored_states."],
+    "cluster_watches.py runs tokens and watches on three nodes": ["token_table.", "token_users.", "token_limits.", "watches.", "server_sent_events."],
     "it reads the problems of one process": ["stack_traces."],
     "they are about the survival of one process": ["user_exceptions."],
     "they move one broker to another": ["migration."],

@@ -10,6 +10,7 @@ PREFIXES = (
     "amqp10_connections.", "amqp10_messages.", "amqp10_transactions.", "amqp10_subscriptions.",
     "mqtt_connections.", "mqtt_delivery.", "mqtt_retained.", "mqtt_sessions.", "mqtt_wills.", "stomp_behaviours.", "zmtp_node.",
     "worker_connections.", "worker_calls.", "cluster_worker_relay.a_task_waits",
+    "token_table.expired_", "token_users.a_holder_", "token_limits.open_", "watches.a_watched_", "server_sent_events.the_streams", "server_sent_events.a_client_",
     "kafka_admin.", "kafka_feeds.", "kafka_gateway.", "kafka_groups.", "link_shovels.", "link_federation.",
     "applications.", "http_calls.", "management.", "repair.", "definitions.", "observing.", "following.", "backup.", "keys.",
     "connection_exceptions.", "exceptions.a_", "stored.a_node_finds_stored", "stored.stored_",
