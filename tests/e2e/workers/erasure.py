@@ -32,7 +32,9 @@ const tree = workflow('tree', async (w, input) => {
   }
 });
 const guest = workflow('guest', async (w, input) => w.child(leaf, 'shared', input));
-await serve('shop', [user, leaf, branch, tree, guest], { shards: 3 });
+const chain = workflow('chain', async (w, input) =>
+  Promise.all([w.child(leaf, input), input.depth > 0 && w.child(chain, `${input.name}-${input.depth - 1}`, { ...input, depth: input.depth - 1 })]));
+await serve('shop', [user, leaf, branch, tree, guest, chain], { shards: 3 });
 """
 
 
@@ -53,8 +55,8 @@ def names(node: Any, *kinds: str) -> list[str]:
     return [str(each["name"] if isinstance(each, dict) else each) for kind in kinds for each in node.api("GET", f"actors/names?prefix={kind}/")]
 
 
-def dead_letter_count(node: Any) -> int:
-    got = request(node, "POST", "/api/queues/%2F/user.dead/get", {"count": 100, "ackmode": "ack_requeue_true", "encoding": "auto"}, GUEST)
+def dead_letter_count(node: Any, kind: str = "user") -> int:
+    got = request(node, "POST", f"/api/queues/%2F/{kind}.dead/get", {"count": 100, "ackmode": "ack_requeue_true", "encoding": "auto"}, GUEST)
     return len(got.body) if got.status == 200 else 0
 
 
@@ -91,11 +93,7 @@ def start_tree(node: Any, name: str, **more: Any) -> None:
     poll("both leaves exist", lambda: sum(name in each for each in names(node, "leaf")) == 2, WITHIN)
 
 
-def test_nothing_remains_in_a_backup_or_a_compacted_store(t: Any) -> None:
-    node, _ = shop(t)
-    start_tree(node, "t1")
-    check_erasure(t, node, node)
-    equal(erase(node, "tree/t1")["forgotten"], 4)
+def wait_backup_clean(t: Any, node: Any) -> None:
     client = caller(t, node)
 
     def is_backup_clean() -> bool:
@@ -106,12 +104,50 @@ def test_nothing_remains_in_a_backup_or_a_compacted_store(t: Any) -> None:
         return not files_with_secret(backup)
 
     poll("a backup has nothing of the actors", is_backup_clean, WITHIN, 1)
+
+
+def test_nothing_remains_in_a_backup_or_a_compacted_store(t: Any) -> None:
+    node, _ = shop(t)
+    start_tree(node, "t1")
+    check_erasure(t, node, node)
+    equal(erase(node, "tree/t1")["forgotten"], 4)
+    wait_backup_clean(t, node)
     node.terminate()
     t.note(f"before the compaction: {files_with_secret(node.data_dir)}")
     equal(t.posthorn("compact", node.data_dir).returncode, 0)
     require(set(files_with_secret(node.data_dir)) <= {"recent.log"}, files_with_secret(node.data_dir))
     t.note(f"after the compaction: {files_with_secret(node.data_dir)}")
     require(SECRET not in node.log(), "the node has logged a body")
+
+
+def interrupt_erasure(t: Any, node: Any, name: str, depth: int) -> bool:
+    """Kills the node when the last run of a chain is erased. Returns false if the erasure had ended by then."""
+    call(node, f"chain/{name}/start?wait=0", {"text": SECRET, "name": name, "depth": depth}, user=GUEST)
+    poll("the chain is complete", lambda: len(names(node, "leaf")) == depth + 1, WITHIN)
+    client = caller(t, node)
+    for run in names(node, "chain"):
+        client.tell(run, "unknown", {"text": SECRET})
+        client.tell(run, "unknown", {"text": SECRET}, delay=3_600_000)
+    poll("the dead letters have arrived", lambda: dead_letter_count(node, "chain") == depth + 1, WITHIN)
+    client.start("control", op="actors.forget", body=body({"name": f"chain/{name}", "allTraces": True}))
+    poll("the erasure has begun", lambda: f"chain/{name}-0" not in names(node, "chain"), WITHIN, 0)
+    node.kill()
+    node.start()
+    return 0 < len(names(node, "chain")) <= depth
+
+
+def test_an_erasure_that_a_kill_has_interrupted_is_repeated(t: Any) -> None:
+    node, _ = shop(t)
+    for name in ("c1", "c2", "c3", "c4", "c5"):
+        was_interrupted = interrupt_erasure(t, node, name, 40)
+        t.note(f"{len(names(node, 'chain', 'leaf'))} of 82 runs were left after the kill")
+        erase(node, f"chain/{name}")
+        equal((names(node, "chain", "leaf"), dead_letter_count(node, "chain"), node.api("GET", "delayed/%2F/posthorn.scheduled")), ([], 0, []))
+        equal(erase(node, f"chain/{name}"), {"forgotten": 0, "messages": 0, "replies": 0, "dead_letters": 0})
+        if was_interrupted:
+            break
+    require(was_interrupted, "no kill has interrupted an erasure")
+    wait_backup_clean(t, node)
 
 
 def test_a_prefix_includes_actors_that_were_forgotten_before(t: Any) -> None:

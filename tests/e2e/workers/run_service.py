@@ -8,6 +8,8 @@ import subprocess
 from cpp_worker import cpp_worker
 from harness import equal, poll, require, skip
 from service_api import command, request
+from worker_client import actor, caller, manifest
+from worker_client import worker as bare_worker
 
 SECRET = "s3cr3t"
 WITH_TOKEN = {"POSTHORN_APP_TOKEN": SECRET}
@@ -121,3 +123,26 @@ def test_the_same_program_is_a_worker(t):
     equal([json.loads(line)["message"] for line in worker.output().splitlines()][:2],
           ["a worker does not use these settings: amqp.heartbeat", "a worker has no node, so the program's on_start and on_stop do not run"])
     check_output(t, ["--worker", f"ws://guest:{SECRET}@127.0.0.1:{node.port}"], 78, "greeter: ")
+
+
+def test_the_program_checks_the_stored_states_of_a_node_or_an_export(t):
+    node = greeter_node(t)
+    node.start()
+    greet(node)
+    url = f"http://127.0.0.1:{node.http_port}"
+    export = t.posthorn("--url", url, "actors", "export", "greeter/").stdout
+    check_output(t, ["--check", url], 0, "states: 1 passed, 0 would fail")
+    line = json.loads(export)
+    for change, code, *texts in (({}, 0, "states: 2 passed, 0 would fail"),
+                                 ({"state": {"visits": 1}}, 0, "greeter/2 passed with a warning", "visits"),
+                                 ({"state": {"count": "many"}}, 1, "greeter/2 would fail", "states: 1 passed, 1 would fail"),
+                                 ({"version": 1}, 1, "greeter/2 would fail"), ({"actor": "waiter/1"}, 1, "the code has no kind 'waiter'")):
+        check_output(t, ["--check", saved(t, "states.jsonl", export + json.dumps({**line, "actor": "greeter/2", **change}) + "\n")], code, *texts)
+    equal(t.posthorn("--url", url, "actors", "export", "greeter/").stdout, export, "the states after the checks")
+
+    # A worker of another release has stored a state that the program cannot read.
+    other = t.node("other")
+    newer = {**actor("greeter", "Greet"), "version": 1}
+    bare_worker(t, other, manifest("greetings", newer)).serve(lambda *_: {"state": {"count": 1}, "version": 1, "reply": 1})
+    caller(t, other).request("greeter/7", "Greet")
+    check_output(t, ["--check", f"http://127.0.0.1:{other.http_port}"], 1, "greeter/7 would fail", "states: 0 passed, 1 would fail")

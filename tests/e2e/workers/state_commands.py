@@ -145,6 +145,19 @@ def test_a_migration_names_its_failures(t):
     equal(site.export("account/poor")["account/poor"]["state"], {"euros": 5})
 
 
+def test_an_edit_needs_a_migrated_state(t):
+    site = bank(t)
+    site.load({"a": 100})
+    site.deploy("euros")
+    before, edit = site.export(), "posthorn actors edit account/a --reason typo --yes "
+    for change in ("--set cents=500", "--set euros=5", "--file -"):
+        says(site.run(edit + change, b'{"euros": 5}', code=1).stderr, "older version", "`posthorn actors migrate account/a`")
+    equal(site.export(), before)
+    site.run("posthorn actors migrate account/a")
+    site.run(edit + "--set euros=5")
+    equal(site.export()["account/a"]["state"], {"euros": 5})
+
+
 def test_states_are_republished(t):
     site = bank(t, release=None)
     site.node.api("PUT", "queues/%2F/changes", {"durable": True}, status=201)
