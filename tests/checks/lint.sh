@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PYTHONDONTWRITEBYTECODE=1
 
 # Python that is installed, that makes what is installed, or that decides what CI runs.
-readonly typed=('deploy/*.py' gateway/kafka/generate.py bench/{backlog,backlog_load,cases,launcher,results_page,run,shards,workers}.py 'docs/doxygen/*.py'
+readonly typed=('deploy/*.py' gateway/kafka/generate.py bench/{backlog,backlog_load,cases,launcher,live_load,live_updates,results_page,run,shards,workers}.py 'docs/doxygen/*.py'
   tests/checks/{cached_pylint,cited_behaviours,code_changes,history,hot_symbols,npm_package,registry_names,result_cache,tidy}.py)
 
 # list PATTERN...: sets `files`.
