@@ -38,7 +38,7 @@ test('the examples of the README and the manual compile and run', async t => {
   const readme = examplesOf('../README.md').flatMap(({ code }) => (code.includes('testNode') ? [] : code));
   const files: Record<string, string> = { 'manual.ts': main, 'readme.ts': `${readme.join('\n')}await app.close();` };
   const guides = ['actors', 'workflows', 'testing', 'actor-features', 'activities'];
-  for (const page of [...guides, 'typescript', 'typescript-workflows']) {
+  for (const page of [...guides, 'typescript', 'typescript-workflows', 'sdk-testing']) {
     for (const { file, code } of examplesOf(`../../../docs/services/${page}.md`)) {
       assert.ok(file && !files[file], `an example in ${page}.md needs a file name of its own`);
       files[file] = code;
@@ -49,7 +49,9 @@ test('the examples of the README and the manual compile and run', async t => {
   const options =
     '--ignoreConfig --strict --skipLibCheck --module nodenext --lib es2022 --types node --rewriteRelativeImportExtensions';
   run(['../../node_modules/typescript/bin/tsc', ...options.split(' '), ...Object.keys(files)]);
-  assert.match(run(['--test-reporter=tap', 'shop.test.js'], { POSTHORND: findBinary('posthornd') }), /^# pass 2$/m);
+  const binary = { POSTHORND: findBinary('posthornd') };
+  assert.match(run(['--test-reporter=tap', 'shop.test.js'], binary), /^# pass 2$/m);
+  assert.match(run(['--test-reporter=tap', 'checkout.test.js'], binary), /^# pass 1$/m);
 
   const node = new RealNode();
   t.after(() => node.remove());

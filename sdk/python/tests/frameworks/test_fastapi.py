@@ -17,6 +17,12 @@ httpx = pytest.importorskip("httpx")
 
 from .servers import outside_services  # noqa: E402
 
+LOGGED_IN = """
+    from web import app, payments, sessions
+
+    sessions["cookie-of-anna"] = 7
+"""
+
 # The spans of the web request and of the outgoing one are those that OpenTelemetry's instrumentation would make.
 TRACED = """
     import os
@@ -24,7 +30,7 @@ TRACED = """
     from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import SimpleSpanProcessor
-    from web import app, payments
+    from logged_in import app, payments
 
     provider = TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(OTLPSpanExporter(os.environ["PAYMENTS_URL"] + "/v1/traces")))
@@ -58,7 +64,7 @@ def is_listening(port):
 
 @contextmanager
 def shop(folder, module, node, outside):
-    write_project(folder, {"traced.py": TRACED})
+    write_project(folder, {"logged_in.py": LOGGED_IN, "traced.py": TRACED})
     port = free_port()
     command = ["-m", "uvicorn", f"{module}:app", "--host", "127.0.0.1", "--port", str(port)]
     with (
@@ -66,16 +72,17 @@ def shop(folder, module, node, outside):
         httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as browser,
     ):
         until(lambda: server.poll() is not None or is_listening(port))
+        browser.cookies["session"] = "cookie-of-anna"
         yield server, browser
 
 
 def test_a_code_reaches_the_browser_and_sigterm_lets_an_open_request_finish(real_node, outside, tmp_path):
-    with shop(tmp_path, "web", real_node, outside) as (server, browser), ThreadPoolExecutor() as pool:
-        declined = browser.put("/orders/1?cents=5000")
+    with shop(tmp_path, "logged_in", real_node, outside) as (server, browser), ThreadPoolExecutor() as pool:
+        declined = browser.put("/orders/1?sku=sofa")
         assert (declined.status_code, declined.json()) == (409, {"detail": "declined"})
 
         outside.may_charge.clear()
-        response = pool.submit(browser.put, "/orders/2?cents=995")
+        response = pool.submit(browser.put, "/orders/2?sku=lamp")
         until(lambda: len(outside.charges) == 2)
         server.terminate()
         until(lambda: not is_listening(browser.base_url.port))
@@ -84,6 +91,15 @@ def test_a_code_reaches_the_browser_and_sigterm_lets_an_open_request_finish(real
         # Uvicorn raises the signal again after its shutdown.
         assert server.wait(60) == -signal.SIGTERM
     assert len(outside.charges) == 2
+
+
+def test_a_repeated_request_counts_once_and_each_request_needs_a_login(real_node, outside, tmp_path):
+    with shop(tmp_path, "logged_in", real_node, outside) as (_, browser):
+        counts = [browser.post("/cart/items", headers={"Idempotency-Key": key}).json() for key in ("a", "a", "b")]
+        assert counts == [1, 1, 2]
+        browser.cookies.clear()
+        assert browser.put("/orders/1?sku=lamp").status_code == 401
+    assert not outside.charges
 
 
 def ancestry(spans, name):
@@ -100,7 +116,7 @@ def test_a_request_its_run_its_step_and_the_outgoing_request_are_one_trace(outsi
     try:
         node.start(*["--otlp-endpoint", outside.url] * node_exports)
         with shop(tmp_path_factory.mktemp("shop"), "traced", node, outside) as (_, browser):
-            assert browser.put("/orders/1?cents=995").json() == "paid 995"
+            assert browser.put("/orders/1?sku=lamp").json() == "paid 995"
             until(lambda: ancestry(outside.spans, "POST"))
     finally:
         node.remove()
