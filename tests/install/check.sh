@@ -64,7 +64,7 @@ mkdir -p "$prefix/readme"
 sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../README.md" "$prefix/readme" \
   'A durable actor' || status=1
-PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/services/cpp-testing.md" "$prefix/readme" \
+PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/reference/cpp-testing.md" "$prefix/readme" \
   'Testing a cluster' || status=1
 rm -r "$prefix/readme"
 for release in 113004a 45b50b7f 33774bc7; do

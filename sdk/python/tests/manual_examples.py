@@ -35,10 +35,10 @@ MODULES = {
         "docs/services/schedules.md",
         "docs/services/call-limits.md",
         "docs/services/python.md",
-        "docs/services/python-workflows.md",
+        "docs/reference/python-workflows.md",
     ),
     "quickstart": source_of("docs/start/quickstart-python.md"),
-    "state": source_of("docs/services/python-state.md"),
+    "state": source_of("docs/services/stored-state.md", "docs/reference/state-api.md"),
     "readme": source_of("sdk/python/README.md"),
     # Django has no types.
     **{Path(name).stem: source for name, source in RECIPES.items() if not name.startswith("shop/")},

@@ -37,9 +37,10 @@ test('the examples of the README and the manual compile and run', async t => {
     await app.close();`;
   const readme = examplesOf('../README.md').flatMap(({ code }) => (code.includes('testNode') ? [] : code));
   const files: Record<string, string> = { 'manual.ts': main, 'readme.ts': `${readme.join('\n')}await app.close();` };
-  const guides = ['actors', 'workflows', 'testing', 'actor-features', 'activities'];
-  for (const page of [...guides, 'typescript', 'typescript-workflows', 'sdk-testing']) {
-    for (const { file, code } of examplesOf(`../../../docs/services/${page}.md`)) {
+  const guides = ['actors', 'workflows', 'testing', 'actor-features', 'activities', 'stored-state', 'typescript'];
+  const references = ['typescript-workflows', 'sdk-testing'];
+  for (const page of [...guides.map(name => `services/${name}`), ...references.map(name => `reference/${name}`)]) {
+    for (const { file, code } of examplesOf(`../../../docs/${page}.md`)) {
       assert.ok(file && !files[file], `an example in ${page}.md needs a file name of its own`);
       files[file] = code;
     }

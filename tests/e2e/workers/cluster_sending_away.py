@@ -1,4 +1,4 @@
-"""A member that cannot serve sends workers and clients to other nodes: docs/operating/workers.md."""
+"""A member that cannot serve sends workers and clients to other nodes: docs/reference/workers.md."""
 import itertools
 
 from cluster_harness import cluster

@@ -1,4 +1,4 @@
-"""Sends that repeat an idempotency key: docs/services/sdk.md."""
+"""Sends that repeat an idempotency key: docs/reference/sdk.md."""
 from typing import Any
 
 from applications import GUEST, WITHIN, request
