@@ -33,7 +33,8 @@ workflows::value_ptr plain_value(std::string_view text) {
 }
 
 workflows::value_ptr written_value(std::string_view json) {
-  if (const auto why = problem_of_output_value(json); !why.empty()) throw turn_error{why};
+  if (const auto why = problem_of_output_value(json); !why.empty())
+    throw turn_error{"a value of an output " + why};
   return plain_value(json);
 }
 

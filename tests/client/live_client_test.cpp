@@ -10,6 +10,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
+#include <semaphore>
 #include <thread>
 
 namespace live_client_test {
@@ -38,10 +39,14 @@ std::string name_of(const std::optional<calling_user>& user) {
   return user ? user->subject + '/' + user->via + '/' + user->issuer + '/' + user->claims : "nobody";
 }
 
-// Each first attempt writes, and then fails.
+std::counting_semaphore<> may_fail{0};
+
+// Each first attempt writes, and fails when the test has read that value.
 void stream(activity_call& call, const std::string& word) {
   call.write(text, call.attempts() == 0 ? "wrong" : word);
-  if (call.attempts() == 0) throw std::runtime_error{"once more"};
+  if (call.attempts() != 0) return;
+  (void)may_fail.try_acquire_for(patience);
+  throw std::runtime_error{"once more"};
 }
 
 flow<bank::Line> give_answer(workflow& w, bank::Deposit::Reader) {
@@ -49,7 +54,7 @@ flow<bank::Line> give_answer(workflow& w, bank::Deposit::Reader) {
   w.report<bank::Line>(saying("waiting"));
   const auto approved = co_await w.signal<bank::Announce>();
   co_await w.step("stream", [](activity_call& call) { stream(call, "step"); });
-  const auto called = co_await w.call<bank::Ask, bank::Ask>("model");
+  const auto called = co_await w.call<bank::Ask, bank::Balance>("model");
   if (!called) co_return w.fail(called.reason());
   const auto asked = co_await w.update<bank::Transfer, bank::Line>();
   asked.reply(saying(name_of(asked.user())));
@@ -82,9 +87,8 @@ service chat() {
           })
           .index("said", [](bank::Notes::Reader notes) { return std::string{notes.getText().cStr()}; }),
       workflow_kind(answer, give_answer).output(text).query<bank::Ask, bank::Line>(),
-      activity<bank::Ask, bank::Ask>("model", [](activity_call& call, bank::Ask::Reader, bank::Ask::Builder) {
-        stream(call, "activity");
-      }));
+      activity<bank::Ask, bank::Balance>("model", [](activity_call& call, bank::Ask::Reader,
+                                                     bank::Balance::Builder) { stream(call, "activity"); }));
 }
 
 struct a_chat {
@@ -282,10 +286,19 @@ TEST_CASE("a client follows a run's progress and output, without the failed atte
   CHECK(next_text(progress) == "waiting");
 
   REQUIRE(guest.run(answer["1"]).signal<bank::Announce>());
+  for (const std::string word : {"step", "activity"}) {
+    const auto wrong = first.next(patience).value();
+    CHECK(wrong.value == "wrong");
+    may_fail.release();
+    const auto retraction = first.next(patience).value();
+    CHECK(retraction.type == output_event_type::retract);
+    CHECK(retraction.attempt == wrong.attempt);
+    CHECK(first.next(patience).value().value == word);
+  }
   CHECK(run.update<bank::Transfer>().value().getText() == "anna/token/guest/{}");
-  CHECK(run.result().value().getText() == "anna/token/guest/{} guest/local//{}");
+  CHECK(run.result({.within = patience}).value().getText() == "anna/token/guest/{} guest/local//{}");
   using texts = std::vector<std::string>;
-  CHECK(values_to_end(std::move(first)) == texts{"step", "activity"});
+  CHECK(values_to_end(std::move(first)).empty());
   CHECK(values_to_end(guest.read("answer/1", text, heading.cursor)) == texts{"step", "activity"});
   CHECK(stored_outputs{*site.running}.values("answer/1", text).value() == texts{"code", "step", "activity"});
   const auto last = next_result(progress);

@@ -3,11 +3,15 @@
 // Each value says which part of a story it belongs to, which execution of the code wrote it, and its place among that
 // execution's values. So a reader can check each event at once. A run's result names the executions that succeeded, and an
 // actor's state repeats its values. These give the values with which each reader must end.
+//
+// Local steps take virtual time, so a fault can end them between two values. An activity takes none here, so the node drops
+// the values of its failed attempts before it stores them. tests/client/live_client_test.cpp has their retraction.
 #include "bank.capnp.h"
 #include "cluster/succession/successions.hpp"
 #include "posthorn/slim/test_cluster.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
+#include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulator/seeded_runs.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -52,11 +56,14 @@ struct mark {
 };
 
 // `plan` is the part times 10, plus the number of attempts that fail. Returns the execution.
-std::int64_t tell(activity_call& call, std::int64_t plan) {
+std::int64_t tell(activity_call& call, std::int64_t plan, bool takes_time) {
   const auto execution = ++last_execution;
   const bool fails = call.attempts() < plan % 10;
-  for (std::int64_t index = 0; index < (fails ? 1 + execution % value_count : value_count); ++index)
-    (void)call.write(text, mark{plan / 10, execution, index}.text());
+  for (std::int64_t index = 0; index < (fails ? 1 + execution % value_count : value_count); ++index) {
+    if (!call.write(text, mark{plan / 10, execution, index}.text()) ||
+        (takes_time && !simulated_worker::sleep(80ms)))
+      throw std::runtime_error{"this attempt is stopped"};
+  }
   if (fails) throw std::runtime_error{"this attempt fails"};
   return execution;
 }
@@ -70,13 +77,15 @@ flow<bank::Line> tell_story(workflow& w, bank::Deposit::Reader input) {
     kept += mark{part}.text();
     const auto plan = part * 10 + static_cast<std::int64_t>(chance.below(attempts_max + 1));
     std::int64_t execution = 0;
-    if (chance.one_in(2)) {
+    if (chance.one_in(3)) {
       const auto fill = [plan](bank::Deposit::Builder out) { out.setAmount(plan); };
       const auto told = co_await w.call(narrate, fill).retry(retries);
       if (told) execution = told->getAmount();
     } else {
       try {
-        const auto step = [](activity_call& call, std::int64_t given) { return tell(call, given); };
+        const auto step = [](activity_call& call, std::int64_t given) {
+          return tell(call, given, /*takes_time=*/true);
+        };
         execution = co_await w.step("tell", step, plan).retry(retries);
       } catch (const workflow_failure&) {
         execution = 0;
@@ -84,7 +93,7 @@ flow<bank::Line> tell_story(workflow& w, bank::Deposit::Reader input) {
     }
     for (std::int64_t index = 0; execution != 0 && index < value_count; ++index)
       kept += mark{part, execution, index}.text();
-    co_await w.sleep(chance.up_to(800));
+    co_await w.sleep(chance.up_to(400));
   }
   co_return [kept](bank::Line::Builder out) { out.setText(kept); };
 }
@@ -98,7 +107,7 @@ service tales() {
     if (t.attempts() < plan.getTimes()) throw std::runtime_error{"this turn fails"};
   };
   const auto tell_part = [](activity_call& call, bank::Deposit::Reader plan, bank::Balance::Builder out) {
-    out.setAmount(tell(call, plan.getAmount()));
+    out.setAmount(tell(call, plan.getAmount(), /*takes_time=*/false));
   };
   return service("tales").shards(1).with(
       workflow_kind<bank::Deposit, bank::Line>("story", tell_story).output(text).idle_after(300ms),
@@ -227,6 +236,7 @@ private:
 
 template <class Play>
 timeline history_of(std::uint64_t seed, const Play& play) {
+  const simulated_worker::timed_steps timed;
   audience all{seed};
   try {
     play(all);
@@ -365,7 +375,7 @@ TEST_CASE("readers of outputs stay exact through retries, crashes and restores",
 TEST_CASE("readers of outputs show each planted defect", "[output-readers][defects]") {
   const auto first_failure = [](const auto& play, const char* defect) {
     std::string found;
-    for (std::uint64_t seed = 1; seed <= 10 && found.empty(); ++seed) found = play(seed, defect).failure;
+    for (std::uint64_t seed = 1; seed <= 5 && found.empty(); ++seed) found = play(seed, defect).failure;
     UNSCOPED_INFO(defect << ": " << found);
     return found;
   };

@@ -19,6 +19,7 @@ using texts = std::vector<std::string>;
 namespace {
 
 constexpr output_handle<std::string> text{"text"}, undeclared{"undeclared"};
+constexpr output_handle<std::string> misnamed{"a name that has more than 32 bytes"};
 constexpr output_handle<bank::Deposit> amounts{"amounts"};
 
 auto saying(std::string words) {
@@ -73,7 +74,8 @@ flow<bank::Line> collect_users(workflow& w, bank::Deposit::Reader input) {
 }
 
 texts texts_of(test_node& node, std::string_view name) {
-  node.run();
+  // An actor pauses after a failed turn.
+  node.advance(1min);
   return stored_outputs{node}.values(name, text).value();
 }
 
@@ -99,9 +101,8 @@ TEST_CASE("a kind with an invalid output is not added", "[outputs]") {
   test_node node;
   CHECK_THROWS_WITH(node.add(rooms({.size_max = 10})), ContainsSubstring("text"));
   CHECK_THROWS_WITH(node.add(rooms({.keep = -1s})), ContainsSubstring("text"));
-  CHECK_THROWS_WITH(
-      node.add(workflow_kind<bank::Line>("run", write_in_step).output(output_handle<std::string>{"a b"})),
-      ContainsSubstring("a b"));
+  CHECK_THROWS_WITH(node.add(workflow_kind<bank::Line>("run", write_in_step).output(misnamed)),
+                    ContainsSubstring("the name of an output"));
 }
 
 TEST_CASE("an output drops its oldest values, and resets a reader that has missed them", "[outputs]") {
@@ -120,13 +121,12 @@ TEST_CASE("an output drops its oldest values, and resets a reader that has misse
   CHECK(stored_outputs{node}.read("room/1", text, cursor).value().at(0).type == output_event_type::reset);
 }
 
-TEST_CASE("an invalid write fails its step at once, and its values are retracted", "[workflow][outputs]") {
+TEST_CASE("an invalid write fails its step at once, and its values are retracted", "[outputs]") {
   test_node node;
   node.add(workflow_kind<bank::Line>("run", write_in_step).output(text));
   for (const std::string told : {"good", "undeclared", "large", "bytes"}) {
     INFO(told);
     node.send<bank::Line>("run/" + told, saying(told));
-    node.advance(1s);
     CHECK(texts_of(node, "run/" + told) == (told == "good" ? texts{told, "begun", told} : texts{told}));
     CHECK_THAT(node.describe_run("run/" + told),
                ContainsSubstring(told == "good" ? R"("state":"completed")" : R"("state":"failed")"));
@@ -184,6 +184,7 @@ TEST_CASE("stored states forget one actor or a prefix, with or without all trace
     node.send<bank::Line>(name, saying("hello"));
     node.send<bank::Line>(name, saying("bytes"));
   }
+  node.advance(1min);
   const auto plain = states.forget("room/1").value();
   CHECK(plain.forgotten == 1);
   CHECK(plain.dead_letters == 0);
