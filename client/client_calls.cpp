@@ -198,7 +198,10 @@ void client_calls::on_reply(call_map::iterator call, item reply, clock::time_poi
   auto& open = call->second;
   const bool is_harmless = open.asked.repeating == client_call::repetition::is_harmless;
   const auto code = fields{reply}.text_or("error");
-  const bool needs_pause = code == "overloaded" && is_long_poll(open.asked.message);
+  // A limit that lasts must not look like a lack of news.
+  constexpr unsigned refusals_max = 8;
+  const bool needs_pause =
+      code == "overloaded" && is_long_poll(open.asked.message) && ++open.refusal_count < refusals_max;
   if (needs_pause) {
     open.pause = next_backoff(open.pause, 250ms, 5000ms);
     open.repeat_at = now + open.pause;

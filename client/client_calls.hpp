@@ -74,6 +74,7 @@ private:
     // An overloaded watch or read is repeated at this time, after this pause.
     clock::time_point repeat_at{};
     std::chrono::milliseconds pause{0};
+    unsigned refusal_count = 0;
 
     [[nodiscard]] clock::time_point ends_at() const { return added_at + asked.within->value(); }
   };

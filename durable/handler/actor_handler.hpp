@@ -102,6 +102,10 @@ protected:
   void run_query(raw_turn& turn, std::string_view type, bool is_watched);
   [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
                                           const occasion& when);
+  // The reply to a step may have the type of a query.
+  [[nodiscard]] bool is_query_request(const request& asked) const {
+    return kind_->is_query(asked.type) && !requests::is_step(name_, asked.correlation);
+  }
   [[nodiscard]] bool wants_snapshot() const;
   [[nodiscard]] std::optional<trace_context> trace_of(const delivery& message) const;
   [[nodiscard]] bool exists() const noexcept {

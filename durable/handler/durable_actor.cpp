@@ -229,7 +229,7 @@ bool actor_handler::run_handler(const request& asked, const actor_kind::handler&
   if (remote_ && remote_->wait_of_turn()) return false;
   const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(*kind_, turn);
   if (turn.rejected() || turn.spoilt()) return has_changed_directly;
-  if (!kind_->is_query(asked.type)) derive(turn);
+  if (!is_query_request(asked)) derive(turn);
   if (asked.options.replies_always && !turn.first_reply() && !turn.defers() && !turn.stashed())
     turn.reply_status(turn.caller(), requests::done_type, raw_turn::reply_way::now);
   return has_changed_directly;
@@ -249,7 +249,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
                   "' is never written (snapshot_every is 0), so a turn may change it only with "
                   "turn.record: record an event, or let the state be written");
   }
-  if (kind_->is_query(asked.type)) return end_if_unborn(sent, asked.when);
+  if (is_query_request(asked)) return end_if_unborn(sent, asked.when);
   expects(state_.mailbox == port_.id, "a state is written with the acknowledgements of its own mailbox");
   expects(!turn.forgets() || !turn.stashed(), "a turn does not both forget its actor and keep its message");
   if (turn.forgets()) return forget(sent, asked.when, !turn.asked().empty());
@@ -343,7 +343,9 @@ bool actor_handler::is_query(const envelope& message) const {
   if (kind_->queries.empty() && !remote_ && message.persistent()) return false;
   const auto type = text_property(message.properties(), property::type).value_or("");
   // A poll must not wait behind a turn that waits for a worker.
-  if (type != requests::poll_type) return kind_->is_query(type) || is_watch(message, name_);
+  if (kind_->is_query(type))
+    return !requests::is_step(name_, correlation_id_of(message.properties()).value_or(""));
+  if (type != requests::poll_type) return is_watch(message, name_);
   return remote_ || requests::options::of(message.properties()).received;
 }
 

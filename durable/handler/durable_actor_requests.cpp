@@ -90,9 +90,9 @@ message_handler::answer actor_handler::take_numbered(request& asked) {
     node_.counters.deduplicated->inc();
     return without_effect();
   }
-  if (kind_->is_query(asked.type)) asked.options.key.clear();
+  if (is_query_request(asked)) asked.options.key.clear();
   auto out = asked.options.key.empty() ? take_new(asked) : take_keyed(asked);
-  if (*numbered && out.what == verdict::done && out.changed && !kind_->is_query(asked.type))
+  if (*numbered && out.what == verdict::done && out.changed && !is_query_request(asked))
     record_number(asked, **numbered);
   return out;
 }
@@ -109,7 +109,7 @@ bool actor_handler::is_repeated(request& asked) {
   const auto numbered = sender_number_of(asked.message.message->properties());
   if (!numbered || (*numbered && has_handled(**numbered))) return true;
   auto& key = asked.options.key;
-  if (kind_->is_query(asked.type)) key.clear();
+  if (is_query_request(asked)) key.clear();
   if (key.empty()) return false;
   key = key_of_record(asked.options, replies_);
   return key.size() > requests::key_size_max || replies_.find(key);

@@ -223,7 +223,7 @@ void output_log::discard(const std::function<bool(const chunk_origin&)>& is_disc
 // --- reading ---
 
 bool output_log::is_valid(const position& place) const {
-  if (place.number == 0) return true;
+  if (place.number == 0) return head_.trimmed_number == 0;
   const auto has_mark = [&](std::uint64_t tag) {
     return (tag ^ head_.epoch) == place.mark || node_.faults.in_workflows == "cursor_ignores_tag";
   };
@@ -240,7 +240,10 @@ std::string output_log::read(std::string_view after, std::string_view end) const
   std::string out;
   const auto given = position::parse(after);
   const bool is_known = given && is_valid(*given);
+  // A new reader also gets `reset` if a limit has erased values, so that it does not take the rest for the whole.
   auto place = is_known ? *given : position{};
+  if (!is_known && head_.trimmed_number != 0)
+    place = {head_.trimmed_number, head_.trimmed_count, head_.trimmed_tag ^ head_.epoch};
   const auto begin_event = [&](std::string_view type) -> std::string& {
     return out.append(out.empty() ? "[" : ",")
         .append(R"({"type":")")

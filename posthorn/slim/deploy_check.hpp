@@ -1,5 +1,5 @@
 // Checks before a deploy whether this program's workflows can continue the runs that exist, and whether its kinds can
-// read the stored states. See docs/services/workflow-changes.md and docs/services/cpp-state.md.
+// read the stored states. See docs/services/workflow-changes.md and docs/services/stored-state.md.
 //
 //   const auto report = posthorn::check_runs("http://localhost:15672", orders());   // or the name of a file
 //   std::cout << report.text();

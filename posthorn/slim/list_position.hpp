@@ -1,4 +1,4 @@
-// The place of an actor in a sorted list. See docs/services/cpp-state.md.
+// The place of an actor in a sorted list. See docs/services/stored-state.md.
 #pragma once
 
 #include "posthorn/standard.hpp"

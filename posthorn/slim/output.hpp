@@ -26,7 +26,7 @@ class output_handle {
                 "the values of an output must be std::string or a Cap'n Proto struct");
 
 public:
-  // `name` has 1 to 64 bytes.
+  // `name` has 1 to 32 bytes.
   consteval explicit output_handle(std::string_view name) : name_{name} {
     if (name.empty() || name.find('/') != std::string_view::npos)
       detail::the_name_of_a_handle_must_not_be_empty_or_contain_a_slash();

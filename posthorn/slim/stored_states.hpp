@@ -1,4 +1,4 @@
-// Lists, reads, edits, exports, imports, migrates and erases the stored states of actors. See docs/services/cpp-state.md.
+// Lists, reads, edits, exports, imports, migrates and erases the stored states of actors. See docs/reference/state-api.md.
 //
 //   const posthorn::stored_states states{node};
 //   auto page = states.page<Summary>({.kind = "order", .list = "ofCustomer", .value = "anna"});

@@ -45,7 +45,7 @@ struct a_poller {
 
 }  // namespace
 
-TEST_CASE("an overloaded poll is repeated after growing pauses, and another call fails", "[client_calls]") {
+TEST_CASE("an overloaded poll is repeated seven times, and another call fails at once", "[client_calls]") {
   a_poller poller;
   const auto id = poller.add("read");
   for (const auto pause : {250ms, 500ms, 1000ms, 2000ms, 4000ms, 5000ms, 5000ms}) {
@@ -54,6 +54,8 @@ TEST_CASE("an overloaded poll is repeated after growing pauses, and another call
     CHECK(poller.sent.back() == poller.sent.front());
   }
   CHECK(poller.calls.take_ended().empty());
+  poller.refuse(id);
+  CHECK(poller.calls.take_ended().at(0).outcome.error().code == errc::overloaded);
   poller.refuse(poller.add("request"));
   CHECK(poller.calls.take_ended().at(0).outcome.error().code == errc::overloaded);
 }

@@ -54,7 +54,8 @@ flow<bank::Line> give_answer(workflow& w, bank::Deposit::Reader) {
   w.report<bank::Line>(saying("waiting"));
   const auto approved = co_await w.signal<bank::Announce>();
   co_await w.step("stream", [](activity_call& call) { stream(call, "step"); });
-  const auto called = co_await w.call<bank::Ask, bank::Balance>("model");
+  // The result has the type of the run's query, and must still end the step.
+  const auto called = co_await w.call<bank::Ask, bank::Ask>("model");
   if (!called) co_return w.fail(called.reason());
   const auto asked = co_await w.update<bank::Transfer, bank::Line>();
   asked.reply(saying(name_of(asked.user())));
@@ -87,8 +88,9 @@ service chat() {
           })
           .index("said", [](bank::Notes::Reader notes) { return std::string{notes.getText().cStr()}; }),
       workflow_kind(answer, give_answer).output(text).query<bank::Ask, bank::Line>(),
-      activity<bank::Ask, bank::Balance>("model", [](activity_call& call, bank::Ask::Reader,
-                                                     bank::Balance::Builder) { stream(call, "activity"); }));
+      activity<bank::Ask, bank::Ask>("model", [](activity_call& call, bank::Ask::Reader, bank::Ask::Builder) {
+        stream(call, "activity");
+      }));
 }
 
 struct a_chat {

@@ -25,6 +25,7 @@ void add_other_types(const stored_service& service, served_kind& to) {
     const auto* const other = release.manifest->find_kind(to.manifest.name);
     if (other == nullptr) continue;
     each_declared_type(*other, [&to](const std::string& type) { to.other_types.insert(type); });
+    if (!to.manifest.is_workflow) continue;
     for (const auto& [name, rule] : other->outputs) to.other_outputs.insert_or_assign(name, rule);
   }
   each_declared_type(to.manifest, [&to](const std::string& type) { to.other_types.erase(type); });

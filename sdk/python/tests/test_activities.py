@@ -104,3 +104,26 @@ def test_a_scripted_call_is_decoded_and_workflow_code_cannot_call_an_activity_di
     assert "use `w.activity`" in result["reason"]
     assert run.one(do="call", actor="mail", body={"to": "anna"}, attempts=3)["body"] == {"to": "anna", "attempts": 3}
     assert run.one(do="call", actor="mail/1", body={})["verdict"] == "rejected"
+
+
+def test_a_turn_and_a_run_send_to_an_activity(posthorn_node):
+    spoken = []
+
+    @posthorn.activity("speak")
+    def speak(word: str) -> None:
+        spoken.append(word)
+
+    @posthorn.actor("caller")
+    class Caller:
+        def go(self) -> None:
+            posthorn.turn().send(speak, "turn")
+
+    @posthorn.workflow("sender")
+    async def sender(w):
+        w.send(speak, "run")
+
+    node = posthorn_node([speak, Caller, sender])
+    node.call(Caller.go, "1")
+    node.call(sender, "1")
+    node.advance(1)
+    assert sorted(spoken) == ["run", "turn"]

@@ -109,6 +109,7 @@ def test_the_size_limit_removes_the_oldest_values(posthorn_node):
     kept = node.written(Log, "1", small)
     assert 4 <= len(kept) <= 8 and kept == values[-len(kept) :]
     assert words(islice(node.read(Log, "1", small, after=cursor), 2)) == ["<reset>", kept[0]]
+    assert words(islice(node.read(Log, "1", small), 2)) == ["<reset>", kept[0]]
 
 
 def test_a_forgotten_actor_resets_its_readers(posthorn_node):

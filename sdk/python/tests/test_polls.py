@@ -151,3 +151,17 @@ def test_an_old_node_is_not_asked():
                     await call
 
     asyncio.run(main())
+
+
+def test_a_watch_fails_if_a_limit_lasts(monkeypatch):
+    monkeypatch.setattr("posthorn._client.calls._OVERLOAD_DELAY", 1)
+
+    async def main():
+        async with connected() as (client, link, _):
+            first = asyncio.ensure_future(anext(client.watch("board/1", "total")))
+            for _ in range(8):
+                await reply(link, error="overloaded", text="too many")
+            with pytest.raises(posthorn.OverloadedError):
+                await first
+
+    asyncio.run(main())

@@ -125,3 +125,17 @@ test('an activity fails if its caller lacks the output, even if it does not awai
   await assert.rejects((await node.start(job, '1')).result(), /said/);
   await assert.rejects(node.call(tool, '1').call(), { code: 'rejected' });
 });
+
+test('a write after the end of its attempt is dropped, and does not reject', async t => {
+  let late = async () => {};
+  const job = workflow('job', { outputs: [text] }, async w =>
+    w.step('answer', async ({ write }) => {
+      await write(text, 'kept');
+      late = () => write(text, 'late');
+    }),
+  );
+  const node = await virtualNode(t, [job]);
+  await (await node.start(job, '1')).result();
+  await late();
+  assert.deepEqual(shown(await all(node.read(job, '1', text))), ['kept']);
+});

@@ -16,6 +16,8 @@ export interface PollingOptions {
 const passingErrors: unknown[] = ['unavailable', 'overloaded', 'timeout'];
 const pauseMin = 100;
 const pauseMax = 2000;
+/** A limit that lasts must not look like a lack of news, so a poll fails at this refusal. */
+const refusalsMax = 8;
 
 /** The values of a series of long polls. It sends a poll only when its consumer asks for a value. */
 export abstract class Polling<T> implements AsyncIterable<T> {
@@ -55,9 +57,11 @@ export abstract class Polling<T> implements AsyncIterable<T> {
   /** Returns the first reply that is not a passing error. */
   protected async poll(item: Item, onOutage?: (isDown: boolean) => void): Promise<Item> {
     const { signal } = this.#stop;
+    let refusalCount = 0;
     for (let pause = pauseMin; ; pause = Math.min(2 * pause, pauseMax)) {
       const reply = await this.#poller.poll(item, { signal, onOutage });
       if (!passingErrors.includes(reply.error)) return reply;
+      if (reply.error === 'overloaded' && ++refusalCount === refusalsMax) return reply;
       await this.#poller.pause(pause, signal);
     }
   }

@@ -64,9 +64,14 @@ async function attempt(
   let writer: OutputWriter | undefined;
   let seesAbort = false;
   let hasEnded = false;
+  let hasWarned = false;
   const write: UndoContext['write'] = (output, value) => {
     writer ??= new OutputWriter(task, origin.outputs, origin.definedAt);
     if (hasEnded) writer.close();
+    if (hasEnded && !hasWarned && !task.isAborted) {
+      hasWarned = true;
+      task.log(`a value of '${output.name}' is dropped, because its function has returned: await all its work there`);
+    }
     return writer.write(output, value);
   };
   let value: unknown;

@@ -52,7 +52,8 @@ export interface StepContext {
   readonly progress: unknown;
   /**
    * Appends a value to an output of the run. The values of an attempt are retracted unless it succeeds.
-   * It waits only while more than 256 KiB are not yet durable, and rejects once `signal` has aborted.
+   * It waits only while more than 256 KiB are not yet durable. It never rejects: once `signal` has aborted,
+   * it drops the value.
    */
   readonly write: <T>(output: Output<unknown, T>, value: NoInfer<T>) => Promise<void>;
   readonly traceparent: string | undefined;

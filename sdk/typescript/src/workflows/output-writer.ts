@@ -1,4 +1,3 @@
-import { handled } from '../errors.js';
 import { type DeclaredOutputs, encodeOutputValue, type Output } from '../output.js';
 import { Pending } from '../pending.js';
 import { lackOf, live } from '../wire/features.js';
@@ -39,8 +38,8 @@ export class OutputWriter {
     const site = task.siteOf(this.definedAt);
     const json = declared ? declared.encode(output, given, site) : encodeOutputValue(output, given, site);
     if (task.isAborted) this.close(task.signal.reason);
-    // Code need not await its writes, because `finish` reports their failure.
-    if (this.#failure) return handled(Promise.reject(this.#failure));
+    // A rejection in a stream's async listener would end the process. `finish` reports the failure instead.
+    if (this.#failure) return Promise.resolve();
     const value = { output: output.name, json };
     const size = Buffer.byteLength(JSON.stringify(value)) + ','.length;
     this.#unsent.push({ value, size });
@@ -48,7 +47,7 @@ export class OutputWriter {
     this.#sendNext();
     if (this.#unconfirmedSize <= unconfirmedSizeMax) return Promise.resolve();
     this.#capacity ??= new Pending();
-    return handled(this.#capacity.promise);
+    return this.#capacity.promise;
   }
 
   /** Resolves when all values are durable. An attempt must not succeed with a part of its values. */
@@ -61,12 +60,12 @@ export class OutputWriter {
     await this.#finished.promise;
   }
 
-  /** Drops the unsent values. Waiting and later writes fail with the first reason. */
-  close(reason: unknown = new Error('the attempt has ended: await all its work in the function')): void {
+  /** Drops the unsent values and all later ones. `finish` fails with the first reason. */
+  close(reason: unknown = new Error('the attempt has ended')): void {
     this.#failure ??= reason;
     this.#unsent.length = 0;
     clearTimeout(this.#timer);
-    this.#capacity?.reject(this.#failure);
+    this.#capacity?.resolve();
     this.#finished?.reject(this.#failure);
   }
 

@@ -24,6 +24,8 @@ After: TypeAlias = Callable[[float, Callable[[], object]], Callable[[], object]]
 RETRY_DELAY = 100
 # The node closes the connection of a token's holder who keeps exceeding its limits.
 _OVERLOAD_DELAY = 1000
+# A limit that lasts must not look like a lack of news, so a poll fails at this refusal.
+_POLL_REFUSALS_MAX = 8
 # A run's result is not recorded under a key, and may be lost with a leader. So it is requested again after this time.
 _RESULT_PERIOD = 30_000
 _TARGET_FIELDS = ("to", "exchange", "kind", "op")
@@ -63,6 +65,7 @@ class Call:
     is_interrupted: bool = field(init=False, default=False)
     """The call waits to be sent again."""
     is_cancelled: bool = field(init=False, default=False)
+    refusal_count: int = field(init=False, default=0)
 
     @property
     def is_poll(self) -> bool:
@@ -203,7 +206,9 @@ class Calls:
         may_wait_again = call.nature == "idempotent" or call.is_poll
         is_early = error == "timeout" and may_wait_again and self._environment.now() < call.ends_at
         # An `OverloadedError` says that the call was not made, which may be wrong for an earlier copy.
-        is_postponed = error == "overloaded" and (call.is_poll or call.was_repeated)
+        call.refusal_count += error == "overloaded"
+        may_postpone = call.refusal_count < _POLL_REFUSALS_MAX if call.is_poll else call.was_repeated
+        is_postponed = error == "overloaded" and may_postpone
         if call.reply is None or not (is_early or is_postponed or error == "unavailable"):
             call.is_sent = False
             self._end(call, _dropped_error(call) if reply.get("type") == "posthorn.dropped" else reply)
