@@ -1,6 +1,7 @@
 #include "durable/activities/activity_calls.hpp"
 
 #include "base/json_text.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "durable/activities/call_waits.hpp"

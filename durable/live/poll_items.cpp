@@ -81,7 +81,8 @@ std::optional<workers::item> reply_for_holder(const workers::item& reply) {
   workers::item out{reply.head};
   if (error.empty()) {
     const auto body = given.body("body");
-    const auto shown = error_for_holder({reinterpret_cast<const char*>(body.data()), body.size()});
+    const std::string text{reinterpret_cast<const char*>(body.data()), body.size()};
+    const auto shown = error_for_holder(given.flag("rejection") ? text + requests::rejection_mark : "");
     out.head["body"] = out.add_body(std::as_bytes(std::span{shown}));
   } else {
     out.head["text"] = error == "forbidden"   ? not_allowed_reason

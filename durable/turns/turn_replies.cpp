@@ -25,14 +25,14 @@ namespace {
 // The rest of a correlation id with `requests::key_prefix` is one of these letters, and the key.
 constexpr char json_letter = 'j', capnp_letter = 'c';
 
-// The holder of a call token sends each request with a key. Other callers get the same bytes as from version 0.4.
+// The holder of a call token sends each request with a private key. Other callers get the same bytes as from version 0.4.
 std::string rejection_body(const envelope& request, const reply_address& caller, std::string_view why,
                            raw_turn::reply_way way) {
   auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
   // Holders may also share the evaluation of another user's watch.
   if (way == raw_turn::reply_way::now
           ? is_token_holder(user_of(request)) || caller.correlation.starts_with(requests::watch_prefix)
-          : caller.correlation.starts_with(requests::key_prefix))
+          : caller.correlation.find(requests::private_key_prefix) != std::string::npos)
     text += requests::rejection_mark;
   return text;
 }

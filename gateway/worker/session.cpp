@@ -108,7 +108,7 @@ bool session::handle_call(const workers::item& call) {
   }
   if (given.text("t") != "call")
     throw workers::invalid_item{
-        "a connection without a manifest can send only 'call' and 'cancel' items, and tokens"};
+        "a connection without a manifest can send only 'call' items, cancellations and tokens"};
   const auto id = given.number("id");
   if (guard_ && !std::exchange(is_call_admitted_, false) && !guard_->admit(id, call)) return true;
   if (live::is_poll_call(call)) {

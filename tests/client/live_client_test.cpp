@@ -300,7 +300,8 @@ TEST_CASE("a client follows a run's progress and output, without the failed atte
   CHECK(run.update<bank::Transfer>().value().getText() == "anna/token/guest/{}");
   CHECK(run.result({.within = patience}).value().getText() == "anna/token/guest/{} guest/local//{}");
   using texts = std::vector<std::string>;
-  CHECK(values_to_end(std::move(first)).empty());
+  const auto rest = values_to_end(std::move(first));
+  CHECK(rest.empty());
   CHECK(values_to_end(guest.read("answer/1", text, heading.cursor)) == texts{"step", "activity"});
   CHECK(stored_outputs{*site.running}.values("answer/1", text).value() == texts{"code", "step", "activity"});
   const auto last = next_result(progress);

@@ -50,7 +50,8 @@ test('the first value leaves at once, later ones every 50 ms, and the rest befor
   assert.deepEqual(third.map(valuesOf), [['4']]);
   confirm(third[0]!);
   assert.equal((await take())[0]?.verdict, 'done');
-  await assert.rejects(write(text, 'late'), /the attempt has ended/);
+  await write(text, 'late');
+  assert.deepEqual(await take(), []);
 });
 
 test('a write waits while more than 256 KiB are unconfirmed', async t => {
@@ -64,23 +65,23 @@ test('a write waits while more than 256 KiB are unconfirmed', async t => {
   await waiting;
 });
 
-test('a refused batch fails later writes and the attempt', async t => {
+test('a refused batch drops later writes, and fails the attempt', async t => {
   const { write, end, confirm, take } = await attempt(t);
   await write(text, '1');
   confirm((await take())[0]!, { error: 'no such output' });
   await nextPass();
-  await assert.rejects(write(text, '2'), /no such output/);
+  await write(text, '2');
   end.resolve();
   assert.match((await take())[0]?.reason, /no such output/);
 });
 
-test('an abort fails a waiting write, and the attempt does not succeed without its values', async t => {
+test('an abort ends a waiting write, and the attempt does not succeed without its values', async t => {
   const { node, grant, write, end, take } = await attempt(t);
   await write(text, 'x'.repeat(200_000));
   const waiting = write(text, 'y'.repeat(100_000));
   await take();
   node.push({ t: 'abort', grant });
-  await assert.rejects(waiting, { name: 'AbortError' });
+  await waiting;
   end.resolve();
   assert.equal((await take())[0]?.verdict, 'failed');
 });

@@ -159,7 +159,7 @@ def test_manifests_and_permissions(t):
     node.kill()
     node.start()
     served = worker_client.worker(t, node, release, user="app", password="secret")
-    equal(served.welcome["features"], ["workflow-controls", "activities", "capnp-kinds", "warnings", "release-0.5", "deadlines"])
+    equal(served.welcome["features"], ["workflow-controls", "activities", "capnp-kinds", "warnings", "live", "release-0.5", "deadlines"])
 
     # Write permission on the name "vault" does not cover the runs "vault/ID".
     worker_client.caller(t, node).tell("cart/1", "start")
