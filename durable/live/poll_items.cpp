@@ -28,7 +28,8 @@ bool is_allowed_list(const call_token& token, const workers::fields& call) {
 
 bool is_poll_call(const workers::item& call) {
   const auto* const verb = call.head.if_contains("do");
-  return verb != nullptr && (*verb == "watch" || *verb == "read");
+  const auto text = verb != nullptr && verb->is_string() ? std::string_view{verb->get_string()} : "";
+  return text == "watch" || text == "read";
 }
 
 poll poll_of_call(const workers::item& call, std::string_view user_text) {

@@ -102,11 +102,12 @@ bool session::handle_items() {
 
 bool session::handle_call(const workers::item& call) {
   const workers::fields given{call};
-  if (given.text("t") == "cancel") {
+  const auto what = given.text("t");
+  if (what == "cancel") {
     if (polling_->cancel(given.number("id")) && guard_) guard_->release(given.number("id"));
     return true;
   }
-  if (given.text("t") != "call")
+  if (what != "call")
     throw workers::invalid_item{
         "a connection without a manifest can send only 'call' items, cancellations and tokens"};
   const auto id = given.number("id");

@@ -245,9 +245,10 @@ item reply_item(std::int64_t id, const envelope& reply) {
     if (why.is_string()) return reply_item(id, call_error::not_found, why.get_string());
   }
   auto out = reply_item(id);
-  out.head.emplace("type", json_of_text(text_property(reply.properties(), property::type).value_or("")));
-  const bool is_rejection = text_property(reply.properties(), property::type) == error_reply_type &&
-                            !body.empty() && body.back() == std::byte{requests::rejection_mark};
+  const auto type = text_property(reply.properties(), property::type).value_or("");
+  out.head.emplace("type", json_of_text(type));
+  const bool is_rejection =
+      type == error_reply_type && !body.empty() && body.back() == std::byte{requests::rejection_mark};
   if (is_rejection) out.head.emplace("rejection", true);
   out.head.emplace("body", out.add_body(body.first(body.size() - (is_rejection ? 1 : 0))));
   const auto content = text_property(reply.properties(), property::content_type).value_or("");

@@ -43,7 +43,7 @@ boost::json::object message_fields(const turn_request& request, item& task) {
     out["contentType"] = text_property(properties, property::content_type).value_or("");
   if (request.message.attempts != 0) out["attempts"] = request.message.attempts;
   if (!request.caller.to.empty()) out["caller"] = request.caller.text();
-  if (const auto user = user_of(message); !user.empty()) out["user"] = user;
+  if (const auto user = user_of(message); !user.empty()) out.emplace("user", user);
   if (request.is_answer) out["answers"] = correlation_id_of(properties).value_or("");
   if (!request.traceparent.empty()) out["traceparent"] = request.traceparent;
   if (!message.exchange().empty()) {
