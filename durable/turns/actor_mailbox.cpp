@@ -123,7 +123,7 @@ private:
     if (turns_.remote() != nullptr) [[unlikely]]
       after_remote_turns(now);
     (void)turns_.poll_functions(fx());
-    if (!writer_.is_finishing() && turns_.handler().store_outputs(next_, now)) [[unlikely]] {
+    if (is_run_ && !writer_.is_finishing() && turns_.handler().store_outputs(next_, now)) [[unlikely]] {
       box_.demand_batch();
       last_turn_in_ = batches_taken_ + 1;  // A reader may see these values.
       port_.write_due = held_until_ = 0;
@@ -583,6 +583,7 @@ private:
   std::optional<sequence>
       last_handed_out_;  // Workers may have got the messages up to this one before their commit.
   awake_actor* const scheduled_ = port_.scheduled.get();  // null for a client's mailbox
+  const bool is_run_ = turns_.handler().accepts_offers();
   // Its first messages may go to the list of sleepers. Workers have their credit instead.
   bool may_hold_back_ =
       scheduled_ != nullptr && !turns_.handler().uses_workers() && !turns_.handler().prepares();

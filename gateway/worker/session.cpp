@@ -110,9 +110,10 @@ bool session::handle_call(const workers::item& call) {
   if (what != "call")
     throw workers::invalid_item{
         "a connection without a manifest can send only 'call' items, cancellations and tokens"};
-  const auto id = given.number("id");
-  if (guard_ && !std::exchange(is_call_admitted_, false) && !guard_->admit(id, call)) return true;
+  if (guard_ && !std::exchange(is_call_admitted_, false) && !guard_->admit(given.number("id"), call))
+    return true;
   if (live::is_poll_call(call)) {
+    const auto id = given.number("id");
     try {
       polling_->start(id, call, caller_.user_text);
     } catch (const workers::invalid_item& wrong) {
