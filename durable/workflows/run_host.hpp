@@ -24,7 +24,7 @@ struct function_call {
 
   // Call it only after an attempt has succeeded.
   [[nodiscard]] virtual value_ptr result() const = 0;
-  // What the attempt before it still writes is dropped.
+  // Replaces the attempt that may write. Later writes of the previous attempt are dropped.
   void set_writer(std::shared_ptr<calls::attempt> next) {
     if (writer) writer->output->close();
     writer = next && next->output ? std::move(next) : nullptr;
