@@ -31,11 +31,13 @@ struct step_state {
     return outcome != nullptr && outcome->outcome.is_refusal && !outcome->outcome.is_repeat &&
            !start->spec.is_repeat;
   }
-  // A call or a child is undone if its receiver has succeeded. A function is undone unless it has had no effect.
+  // An ask or a child is undone if its receiver has succeeded. A function or an activity is undone unless it is known to
+  // have had no effect, because an attempt that fails or is stopped may have had one.
   [[nodiscard]] bool needs_undo() const noexcept {
     if (end == nullptr) return false;
     if (end->outcome.proves_effect() || (late != nullptr && late->outcome.proves_effect())) return true;
-    if (!start->spec.is_function() || is_refused_by(end)) return false;
+    const bool has_attempts = start->spec.is_function() || start->spec.kind == step_kind::call;
+    if (!has_attempts || is_refused_by(end)) return false;
     return end->is_closing ? !is_refused_by(late) : end->outcome.end != step_end::withdrawn;
   }
   // It was given up, and neither retried nor skipped since.

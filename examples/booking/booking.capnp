@@ -15,5 +15,5 @@ struct Held { isYours @0 :Bool; }
 struct Release { by @0 :Text; }
 
 # The activity "card", which pay.py serves. A negative amount is a refund.
-struct Charge { cents @0 :Int32; }
+struct Charge { cents @0 :Int32; booking @1 :Text; }
 struct Charged { receipt @0 :Text; }

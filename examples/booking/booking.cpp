@@ -24,9 +24,13 @@ posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
   if (!held || !held->getIsYours()) co_return w.fail("the seat is taken");
 
   const auto cents = static_cast<int>(wish.getCents());
-  const auto charge = [&](auto message) { message.setCents(cents); };
-  const auto refund = [&](auto message) { message.setCents(-cents); };
-  const auto paid = co_await w.call(card, charge).undo(card, refund);
+  const auto charge = [&](int amount) {
+    return [&w, amount](Charge::Builder message) {
+      message.setCents(amount);
+      message.setBooking(w.self());
+    };
+  };
+  const auto paid = co_await w.call(card, charge(cents)).undo(card, charge(-cents));
   if (!paid) co_return w.fail(paid.reason());
 
   // The customer has a second to change their mind. It could as well be a month.

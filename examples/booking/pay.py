@@ -1,20 +1,22 @@
-"""Serves the activity "card" of booking.cpp.
-
-usage: pay.py [AMQP-PORT]
-"""
+"""usage: pay.py [AMQP-PORT]
+Serves the activity "card" of booking.cpp."""
 import json
 import sys
 import zlib
 
 import pika
 
+is_paid: dict[str, bool] = {}  # by booking; a real bank stores this
 
-def charge(cents: int, key: str) -> tuple[str, object]:
-    """Returns the type and the body of the reply. A real bank would use `key` to charge only once."""
+
+def charge(cents: int, booking: str) -> tuple[str, object]:
+    """Returns the reply's type and body. A request may be repeated, and a refund may come without a charge."""
     if cents > 10_000:
         return "posthorn.error", "the card was declined"
-    print("charged" if cents >= 0 else "refunded", abs(cents), flush=True)
-    return "Charged", {"receipt": f"{zlib.crc32(key.encode()):08x}"}
+    if is_paid.get(booking, False) != (cents >= 0):
+        is_paid[booking] = cents >= 0
+        print("charged" if cents >= 0 else "refunded", abs(cents), flush=True)
+    return "Charged", {"receipt": f"{zlib.crc32(booking.encode()):08x}"}
 
 
 def main() -> None:
@@ -26,7 +28,7 @@ def main() -> None:
     channel.confirm_delivery()
     channel.basic_qos(prefetch_count=1)
     for delivery, request, body in channel.consume("card"):
-        kind, reply = charge(json.loads(body)["cents"], request.message_id)
+        kind, reply = charge(**json.loads(body))
         properties = pika.BasicProperties(type=kind, correlation_id=request.correlation_id, delivery_mode=2, headers=request.headers)
         channel.basic_publish("", request.reply_to, json.dumps(reply), properties)
         channel.basic_ack(delivery.delivery_tag)

@@ -190,8 +190,9 @@ public:
     detail::set_reuse(wait_->spec_for_option("reuse"), policy);
     return *this;
   }
-  // If the run fails or is cancelled, this message goes to an actor, an activity or a queue. The undo of a request, a call or
-  // a child is sent only if that step has succeeded, however late. That of a local step is sent unless it has had no effect.
+  // If the run fails or is cancelled, this message goes to an actor, an activity or a queue. The undo of an ask or a child is
+  // sent only if that step has succeeded, however late. That of a local step or an activity is sent unless the step is known to
+  // have had no effect, so it must check that there is something to undo.
   template <class Message, class Fill = detail::no_fields>
   step undo_by(std::string_view to, Fill&& fill = {}) const {
     detail::set_undo(*wait_,

@@ -81,11 +81,11 @@ void refund(posthorn::activity_call& /*unused*/, Payment::Reader payment, Receip
 posthorn::flow<Receipt> pay(posthorn::workflow& w, Order::Reader order) {
   const auto fill = [order](Payment::Builder payment) { payment.setBank(order.getBank()); };
   const bool is_local = order.getCarrier() == "step";
-  if (order.getUndo() && !is_local) w.on_failure<Payment>("refund", fill);
   auto step = is_local ? w.step<Receipt>("charge", &charge_at, order.getBank())
                        : w.call<Payment, Receipt>(order.getCarrier() == "amqp" ? "till" : "charge", fill);
   step = step.retry({.attempts_max = order.getAttempts()});
-  if (order.getUndo() && is_local) step = step.undo(&undo_charge, order.getBank());
+  if (order.getUndo())
+    step = is_local ? step.undo(&undo_charge, order.getBank()) : step.undo_by<Payment>("refund", fill);
   if (order.getTimeout() != 0) step = step.timeout(milliseconds{order.getTimeout()});
   if (order.getHeartbeat() != 0) step = step.heartbeat_timeout(milliseconds{order.getHeartbeat()});
   auto receipt = co_await step;

@@ -213,7 +213,8 @@ TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result
   node.add(activity<Deposit, Balance>("pay").by_workers().timeout(1min).retry(
       {.attempts_max = 3, .first_delay = 1s}));
   add([](workflow& w, Deposit::Reader in) -> flow<Balance> {
-    co_return co_await w.call<Deposit, Balance>("pay", amount(in.getAmount()));
+    co_return co_await w.call<Deposit, Balance>("pay", amount(in.getAmount()))
+        .undo_by<Transfer>("seat/1", amount(1));
   });
   const auto answer = [this](const envelope_ptr& request, const std::string& type, const std::string& body) {
     publish(std::string{*reply_to_of(request->properties())}, type, body, "",
@@ -235,6 +236,7 @@ TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result
     answer(first, "posthorn.error", R"("card declined")");
     CHECK(field("failure") == "card declined");
     CHECK(!next("pay.dead").empty());
+    CHECK(digits() == 0);
   }
   SECTION("garbage, and then nobody") {
     answer(first, "", "{");
@@ -242,6 +244,7 @@ TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result
     CHECK(field("state") == "failed");
     CHECK(next("pay").empty());
     CHECK(next("pay.dead").ends_with(R"(Deposit {"amount":"7"})"));
+    CHECK(digits() == 1);
   }
   CHECK(stored("pay/1") == 0);
 }

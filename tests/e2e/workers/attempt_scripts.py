@@ -27,7 +27,7 @@ class row:
     attempts: int = 1
     timeout: int = 0  # in milliseconds
     heartbeat: int = 0
-    undo: bool = False  # The run has a compensation: the `undo` of a step, or else `on_failure`.
+    undo: bool = False  # The run has a compensation: an `undo` where the language has one, or else `on_failure`.
     only: str = "threads activity amqp step"
 
 

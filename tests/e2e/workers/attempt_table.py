@@ -13,6 +13,8 @@ CONNECTED = "activity amqp step"
 LOSS = f"threads: kill_process, {CONNECTED}: cut_connection, {CONNECTED}: sees_stop, {CONNECTED}: throws"
 # The `attempts` that a step sees includes the lost ones. That of an activity counts only failures.
 REPEAT = "threads activity amqp: call a, step: call a after=1"
+# These activities take no `undo`, and their `on_failure` always runs.
+WITHOUT_UNDO = "typescript_activity python_activity"
 
 ROWS = (
     row("crash",
@@ -35,10 +37,9 @@ ROWS = (
     row("rejection after a loss keeps the key",
         f"start, attempt, charge, {LOSS}, attempt, rejects, failed_by_rejection, retry, attempt, returns, completed",
         f"call a, charge a, {REPEAT}, call a", attempts=3),
-    # Only a step has an `undo`. The `on_failure` of the others always runs.
     row("first rejection skips the undo",
-        "start, attempt, rejects, threads activity amqp: undo, failed_by_rejection, outcome_known",
-        "call a, threads activity amqp: undo", attempts=3, undo=True),
+        f"start, attempt, rejects, {WITHOUT_UNDO}: undo, failed_by_rejection, outcome_known",
+        f"call a, {WITHOUT_UNDO}: undo", attempts=3, undo=True),
     row("first rejection changes the key",
         "start, attempt, rejects, failed_by_rejection, retry, attempt, charge, returns, completed",
         "call a, call b, charge b", attempts=3),
@@ -53,6 +54,9 @@ ROWS = (
         "call a, call a after=1 from=half, charge a", attempts=2, heartbeat=2000),
     row("cancel",
         "start, attempt, cancel, sees_stop, no_undo_yet, charge, throws, undo, cancelled, outcome_known",
+        "call a, charge a, undo", attempts=3, undo=True),
+    row("success after a cancel",
+        "start, attempt, cancel, sees_stop, charge, returns, undo, cancelled, outcome_known",
         "call a, charge a, undo", attempts=3, undo=True),
     # Threads have certainly ended with their process. An AMQP consumer has no stop time: it must stop when its connection ends.
     row("cancel after a loss",
