@@ -21,9 +21,12 @@ void release_table::update(service_state& service, const stored_service& stored)
     service.stored.push_back(one.manifest->release);
     service.releases.try_emplace(one.manifest->release, release_state{.absent_since = out_.now});
   }
-  std::erase_if(service.releases, [&service](const auto& one) {
-    return one.second.workers == 0 && one.second.draining == 0 &&
-           std::count(service.stored.begin(), service.stored.end(), one.first) == 0;
+  std::erase_if(service.releases, [this, &service](const auto& one) {
+    const auto& [name, release] = one;
+    const bool is_newly_retired =
+        !release.had_workers && !release.is_awaited && out_.now < release.absent_since + absence_max;
+    return release.workers == 0 && release.draining == 0 && !is_newly_retired &&
+           std::count(service.stored.begin(), service.stored.end(), name) == 0;
   });
   if (std::exchange(service.current, stored.current) == stored.current) return;
   service.current_since = out_.now;
@@ -83,11 +86,13 @@ void release_table::on_peer_up(node_number peer) {
 }
 
 void release_table::on_retired(const item& which) {
-  const auto service = services_.find(fields{which}.text("service"));
-  if (service == services_.end()) return;
-  const auto release = service->second.releases.find(fields{which}.text("release"));
-  if (release != service->second.releases.end() && !release->second.had_workers)
-    release->second.is_awaited = false;
+  const fields given{which};
+  // A node that is catching up hears this before its metadata has the release.
+  auto& release =
+      services_[std::string{given.text("service")}]
+          .releases.try_emplace(std::string{given.text("release")}, release_state{.absent_since = out_.now})
+          .first->second;
+  if (!release.had_workers) release.is_awaited = false;
   find_next_due();
 }
 
