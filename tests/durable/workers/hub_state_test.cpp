@@ -290,6 +290,21 @@ TEST_CASE_METHOD(hubs, "a task leaves its release after a drain, or a minute aft
   }
 }
 
+TEST_CASE_METHOD(hubs, "a node that is catching up does not wait for a release that has drained", "[hub]") {
+  attach(10, 9);
+  attach(20, 9, "b");
+  use("b");
+  send(10, "drain");
+  detach(10);
+  nodes[0].set_services({});
+  nodes[2].on_peer_down({0});
+  nodes[2].on_peer_up({0});
+  seen();
+  nodes[0].set_services({{"shop", {"shop", "b", {{manifest("b")}}}}});
+  use("b");
+  CHECK(submit(1, {.release = "a"}) == "20:task 1");
+}
+
 TEST_CASE_METHOD(hubs, "a node that lacks a link does not conclude that a release has no worker", "[hub]") {
   attach(10, 9);
   attach(20, 9, "b");

@@ -131,6 +131,8 @@ def everything_killed(week):
     week.shop.web.kill()
     week.group.stop()
     week.start_nodes()
+    # No node remembers which releases have ended, so each waits a minute for their workers.
+    week.monitor.later_causes["no_worker"] = time.monotonic() + 60
     week.shop.web.start()
 
 
