@@ -41,28 +41,27 @@ def with_hanging_disk(t, node):
     return marker
 
 
-def every_client_says(t, node, reason, to_light_client=None):
+def every_client_says(t, node, reason):
     path = pathlib.Path(t.directory, "call.py")
     path.write_text(PYTHON_CALL, encoding="utf-8")
     programs = [python_sdk.program(t, node, path), script(t, node, TYPESCRIPT_CALL)]
     client = driver(t, [node])
-    client.do("ask account/1 2000")
     request = urllib.request.Request(f"http://127.0.0.1:{node.http_port}/actors/account/1/add?wait=1", b"{}", HEADERS)
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as response:
             over_http = response.read().decode()
     except urllib.error.HTTPError as error:
         over_http = error.read().decode()
-    require((to_light_client or reason) in (answer := client.say("answer")), answer)
-    errors = [over_http, *(each.finish() for each in programs)]
+    # The light client sends a type that the kind lacks. At the head of the mailbox it would be rejected, so it asks after the HTTP call.
+    client.do("ask account/1 2000")
+    errors = [over_http, client.say("answer"), *(each.finish() for each in programs)]
     equal([each for each in errors if reason not in each], [], reason)
 
 
 def test_a_missing_worker_and_an_alarm(t):
     node = t.node()
     worker(t, node, ACCOUNTS).close()
-    # The light client sends Cap'n Proto, which the node rejects for this kind without a worker.
-    every_client_says(t, node, "release '1' of the service 'shop' has no worker", to_light_client="does not handle messages")
+    every_client_says(t, node, "release '1' of the service 'shop' has no worker")
     url = ("--url", f"http://127.0.0.1:{node.http_port}")
     asked = t.posthorn(*url, "actors", "ask", "account/1", "add", "{}")
     require("has no worker" in asked.stderr, asked.stderr)
