@@ -81,7 +81,7 @@ class pair(harness.node):
         self.front.ports = self.ports
         self.front.options, self.home.options = [*self.options, *self.front_options], without_own_ports(self.options)
         for each in (self.home, self.front):
-            each.environment, each.command_prefix = self.environment, self.command_prefix
+            each.binary, each.environment, each.command_prefix = self.binary, self.environment, self.command_prefix
             each.spawn()
         self.process, self.started_at = self.front.process, self.home.started_at
         return self

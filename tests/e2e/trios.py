@@ -30,7 +30,7 @@ class trio(harness.node):
         self.front.ports = self.ports
         for each in self.all:
             each.options = self.options if each is self.front else [*without_own_ports(self.options), *self.other_options]
-            each.environment, each.command_prefix = self.environment, self.command_prefix
+            each.binary, each.environment, each.command_prefix = self.binary, self.environment, self.command_prefix
             each.spawn()
         self.process, self.started_at = self.front.process, self.front.started_at
         return self
