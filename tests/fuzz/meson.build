@@ -61,7 +61,8 @@ fuzz_libraries = {
     'libraries': ['access'],
   },
   'http': {'sources': ['net/http/connection_table.cpp', 'net/http/message.cpp', 'net/http/session.cpp', 'net/http/session_events.cpp',
-      'net/http/authorization.cpp', 'net/http/cross_origin.cpp', 'net/http/foreign_page.cpp', 'net/network.cpp', 'net/tls.cpp'],
+      'net/http/authorization.cpp', 'net/http/cross_origin.cpp', 'net/http/foreign_page.cpp', 'net/http/websocket_upgrade.cpp',
+      'net/network.cpp', 'net/tls.cpp'],
     'packages': ['openssl']},
   'shovel': {
     'sources': ['access/links/link_uri.cpp', 'gateway/links/declarations.cpp', 'gateway/links/link_client.cpp',
