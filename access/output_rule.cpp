@@ -1,5 +1,6 @@
 #include "access/output_rule.hpp"
 
+#include "access/definitions/definitions_entry.hpp"
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 

@@ -9,6 +9,7 @@
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/workflow_kinds.hpp"

@@ -6,6 +6,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "durable/kinds/actor_command.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"

@@ -4,6 +4,7 @@
 #include "base/exception_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/node_context.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "durable/controls/states/led_states.hpp"

@@ -8,6 +8,7 @@
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/stored_states.hpp"
 #include "posthorn/testing.hpp"
+#include "tests/mailbox/printed_result.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 
 #include <catch2/catch_test_macros.hpp>
