@@ -17,6 +17,7 @@ import { explainRefusal, features, lackOf, live } from '../wire/features.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
+import { CallSlots } from '../workflows/call-slots.js';
 import { type CacheLimits, ExecutionCache } from '../workflows/execution-cache.js';
 import { LostAttempts } from '../workflows/lost-attempts.js';
 import { advanceRun } from '../workflows/run-task.js';
@@ -63,6 +64,7 @@ export class Worker {
   readonly #checkReplay: boolean;
   readonly #hangPolicy: HangPolicy;
   readonly #lostAttempts: LostAttempts;
+  readonly #callSlots = new CallSlots();
   readonly #tasks = new Map<unknown, Task>();
   readonly #watchers = new Set<() => void>();
   readonly #closed = new Pending();
@@ -220,7 +222,10 @@ export class Worker {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
         return new ActorTask(kind, task as Task<TurnsItem>, this.#checkReplay).run();
     } else if (kind instanceof ActivityKind) {
-      if (sort === 'call') return this.#lostAttempts.answerOr(task, () => this.#isolate(() => kind.attempt(task)));
+      if (sort === 'call') {
+        const attempt = () => this.#isolate(() => kind.attempt(task));
+        return this.#lostAttempts.answerOr(task, () => this.#callSlots.run(task, kind, attempt));
+      }
     } else if (kind) {
       if (sort === 'run') return advanceRun(kind, task, this.cache, this.#checkReplay);
       if (sort === 'step')

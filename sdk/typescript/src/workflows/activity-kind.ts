@@ -15,6 +15,7 @@ import { policyOf } from './step-options.js';
 export class ActivityKind {
   readonly definedAt = lineOfCaller();
   readonly [definition]: Definition;
+  readonly concurrency: number | undefined;
   readonly #schema: Schema | undefined;
   readonly #options: object;
 
@@ -30,6 +31,7 @@ export class ActivityKind {
     checkNoOthers(others, what);
     if (concurrency !== undefined) checkInteger(concurrency, "'concurrency'");
     this[definition] = ['activity', code, settings];
+    this.concurrency = concurrency;
     this.#schema = input;
     this.#options = { ...policyOf(name, policy), concurrency, deadLetterExchange };
     definedKinds.set(name, () => input);

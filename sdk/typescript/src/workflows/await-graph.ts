@@ -118,8 +118,7 @@ export class AwaitGraph {
   #onThen(vertex: Vertex, parent: Vertex, builtins: (string | null)[], frames: Frame[]): void {
     // V8 calls `then` in a job of its own, if a promise was resolved with a step or with another promise.
     if (builtins.length <= 1 && frames.length <= 2 && frames.every(frame => !frame.getFileName() || isOwn(frame))) {
-      if (this.#current && frames.at(-1)?.getFunctionName()?.endsWith('then'))
-        return void parent.next.push(this.#current);
+      if (this.#current && frames.at(-1)?.getFunctionName() === 'then') return void parent.next.push(this.#current);
     }
     const isAll = builtins.includes('all') || builtins.includes('allSettled');
     const passesOn = builtins.includes('catch') || builtins.includes('finally');

@@ -9,11 +9,12 @@ import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
 import { endIoWatch, onNewPromise } from './io-watch.js';
 import { promiseHooks } from './promise-hooks.js';
+import { type RaceWatcher, watchRaces } from './race-watch.js';
 import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
 /** The execution that a delivery resumes. */
-export interface Recipient extends Scope {
+export interface Recipient extends Scope, RaceWatcher {
   readonly name: string;
   readonly host: TaskHost;
   readonly context: Isolate;
@@ -135,6 +136,7 @@ function run(delivery: Delivery): void {
   const { recipient, code } = delivery;
   nextTick(afterRun, recipient);
   setScope(recipient);
+  watchRaces(recipient);
   settled = delivery.settled;
   settledCount = 0;
   beginWatch(recipient.name, recipient.timeout, recipient.host.hangPolicy);
@@ -146,6 +148,7 @@ function afterRun(recipient: Recipient): void {
   if (endIoWatch()) recipient.hasStartedIo = true;
   settled = undefined;
   setScope(undefined);
+  watchRaces(undefined);
   if (hang) {
     recipient.onHang(hang);
     endAndYield();

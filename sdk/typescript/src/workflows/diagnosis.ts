@@ -6,6 +6,7 @@ import { AwaitGraph } from './await-graph.js';
 import { Execution, type Program } from './execution.js';
 import { type Entry, entryInWords, isEvent, type StepSpec, stepInWords } from './history.js';
 import { LateValues } from './late-values.js';
+import { lossesOf, reportLosses } from './lost-messages.js';
 import { promiseHooks } from './promise-hooks.js';
 import { maySkipFinally, reportSkippedFinally } from './skipped-finally.js';
 import type { Effect } from './unawaited.js';
@@ -91,12 +92,15 @@ export function isSuspect(execution: Execution): boolean {
   // A logger may start I/O at each event, so its run is examined only when the history has doubled.
   if (!ending) return !firstAwaited || (execution.hasStartedIo && history.length >= 2 * execution.ioCheckedAt);
   if (ending.verdict !== 'done' && ending.verdict !== 'continued') return false;
-  return execution.unawaited.isSuspect(openSteps(execution)) || maySkipFinally(execution);
+  return (
+    execution.unawaited.isSuspect(openSteps(execution)) || maySkipFinally(execution) || lossesOf(execution).length > 0
+  );
 }
 
 /** Reports code that waits for something other than a step, or that has ended without awaiting its steps. */
 export async function diagnose(execution: Execution): Promise<void> {
   if (maySkipFinally(execution)) await reportSkippedFinally(execution);
+  if (execution.ending) await reportLosses(execution);
   if (execution.ending) await reportOversights(execution);
   else if (execution.firstAwaited) await stopIfAwaitingIo(execution);
   else if (execution.conditions?.size) execution.stop(describeEndlessConditions(execution));

@@ -1,6 +1,7 @@
 // Only the source tells a forgotten `await` from a deadline that the code has kept in a variable and has not needed.
+// Likewise, only the source shows whether the code has kept the loser of a race.
 
-import { sourceAt } from './sources.js';
+import { commentOrString, sourceAt } from './sources.js';
 
 const verdicts = new Map<string, boolean>();
 const verdictsMax = 1000;
@@ -15,6 +16,34 @@ export function dropsWait(place: string | undefined): boolean {
   const verdict = verdicts.get(place) ?? isStatement(place);
   if (verdicts.size < verdictsMax) verdicts.set(place, verdict);
   return verdict;
+}
+
+/** Returns true if the race at `file:line:column` has a list whose element at `index` is a call of `w.signal` or `w.update`. */
+export function isWaitInRace(place: string | undefined, index: number): boolean {
+  if (place === undefined) return false;
+  const key = `${place} ${index}`;
+  const verdict = verdicts.get(key) ?? /^\s*[\w$.]+\.(?:signal|update)\s*$/.test(entrantsAt(place)[index] ?? '');
+  if (verdicts.size < verdictsMax) verdicts.set(key, verdict);
+  return verdict;
+}
+
+/** Returns the elements of a race's list up to the first spread, without the text in their brackets. */
+function entrantsAt(place: string): string[] {
+  const { lines = [], number = 1, column = 1 } = sourceAt(place) ?? {};
+  const text = lines
+    .slice(number - 1, number + 50)
+    .join('\n')
+    .slice(column - 1, column + 5000)
+    .replace(commentOrString, '');
+  const start = /^(?:Promise\.)?(?:race|any)\(\s*\[/.exec(text)?.[0];
+  let [depth, outer] = [0, ''];
+  for (const character of start ? text.slice(start.length) : '') {
+    if ('([{'.includes(character)) depth++;
+    else if (')]}'.includes(character)) depth--;
+    else if (depth === 0) outer += character;
+    if (depth < 0) return outer.split('...', 1)[0]!.split(',');
+  }
+  return [];
 }
 
 function isStatement(place: string): boolean {

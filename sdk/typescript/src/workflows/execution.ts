@@ -30,7 +30,8 @@ import {
   stepInWords,
 } from './history.js';
 import { armIoWatch } from './io-watch.js';
-import type { RacedWaits } from './raced-waits.js';
+import type { Race } from './race-watch.js';
+import { isMessageWait, Races } from './races.js';
 import { RunHooks } from './run-hooks.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
@@ -86,7 +87,8 @@ export class Execution implements Recipient {
   /** The entries whose notes the node lacks. */
   unsentNotes: Entry[] = [];
   unawaited = new Unawaited();
-  racedWaits: RacedWaits | undefined;
+  /** It is made for the first race. */
+  races: Races | undefined;
   /** The input or the event that has resumed the code last. */
   lastEntry!: Entry;
   /** That entry is new, or was recorded after version 0.4. */
@@ -242,6 +244,7 @@ export class Execution implements Recipient {
     });
     if (this.hooks?.isEntering) this.stop('a hook awaits something before `next`, which it must not do for a workflow');
     if (this.conditions?.size) await this.#releaseConditions(task);
+    if (!this.ending) this.races?.check();
     while (!this.#hasStopped) {
       const next = cursor.seek(entry => isEvent(entry) && this.open.has(entry.step), true);
       if (!this.hasCodeEnded) this.#checkWithdrawals();
@@ -269,6 +272,7 @@ export class Execution implements Recipient {
       step.onEvent(event);
     });
     if (this.conditions?.size) await this.#releaseConditions(task);
+    if (!this.ending) this.races?.check();
   }
 
   /** Returns false if the code may not add to the history now. Stops the run if that is the code's mistake. */
@@ -312,6 +316,12 @@ export class Execution implements Recipient {
     armIoWatch();
   }
 
+  onEntrant(race: Race, entrant: unknown, index: number): ((outcome: unknown) => void) | undefined {
+    if (!(entrant instanceof Promise || isMessageWait(entrant))) return undefined;
+    this.races ??= new Races(this);
+    return this.races.onEntrant(race, entrant, index);
+  }
+
   addFunction(step: number, code: UserFunction): void {
     this.functions.set(step, code);
   }
@@ -351,7 +361,7 @@ export class Execution implements Recipient {
   cleanUp(code: () => Promise<void>): void {
     this.isCleaningUp = true;
     this.unawaited = new Unawaited();
-    this.conditions = this.handledSignals = this.racedWaits = undefined;
+    this.conditions = this.handledSignals = this.races = undefined;
     this.hasNewHandler = this.#isCatchingUp = false;
     for (const step of this.open.keys()) this.#close(step);
     void this.#runCode(code);

@@ -70,6 +70,10 @@ export function isPassive({ kind }: StepSpec): boolean {
   return kind === 'sleep' || kind === 'signal' || kind === 'update';
 }
 
+export function isForMessage({ kind }: StepSpec): boolean {
+  return kind === 'signal' || kind === 'update';
+}
+
 export function hasEffect({ kind }: Partial<StepSpec>): boolean {
   return effectKinds.has(kind);
 }

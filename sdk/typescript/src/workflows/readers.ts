@@ -12,6 +12,15 @@ export function hasReader(promise: Tracked): boolean {
   return Boolean(promise[readerCount]);
 }
 
+export function readersOf(promise: Tracked): number {
+  return promise[readerCount] ?? 0;
+}
+
+/** Returns true if the promise has settled during a delivery. */
+export function hasSettled(promise: Tracked): boolean {
+  return promise[parentOf] === null;
+}
+
 /** V8 makes a child of a promise for each of its readers. */
 export function onChild(child: Tracked, parent: Tracked): void {
   try {

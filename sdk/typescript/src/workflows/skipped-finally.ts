@@ -4,13 +4,12 @@
 import { linesOfCallers } from '../source-lines.js';
 import { Execution } from './execution.js';
 import type { StepSpec } from './history.js';
-import { sourceAt } from './sources.js';
+import { commentOrString, sourceAt } from './sources.js';
 
 /** A `try` block and a `finally` block are searched for this many lines. */
 const linesMax = 200;
 const verdictsMax = 1000;
 const followedByFinally = new Map<string, boolean>();
-const commentOrString = /\/\/.*|\/\*[\s\S]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"/g;
 
 class ResumingReplay extends Execution {
   readonly dropped: [spec: StepSpec, trace: Error][] = [];

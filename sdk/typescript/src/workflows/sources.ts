@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs';
 
+export const commentOrString = /\/\/.*|\/\*[\s\S]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"/g;
+
 /** Reads the file of `file:line:column`. Both numbers count from 1. */
 export function sourceAt(place: string): { lines: string[]; number: number; column: number } | undefined {
   const [, file = '', number, column] = /^(?:[^/\\]* \()?(.*):(\d+):(\d+)\)?$/.exec(place) ?? [];

@@ -67,7 +67,7 @@ export class Unawaited {
     this.#earlier?.delete(effect);
   }
 
-  onSignal({ number }: Effect): void {
+  onSignal({ number }: Pick<Effect, 'number'>): void {
     this.#signals ??= new Set();
     this.#signals.add(number);
   }

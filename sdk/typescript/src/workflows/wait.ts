@@ -7,20 +7,21 @@ import { type User, userOf } from '../user.js';
 import { requestOf } from './answers.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
-import { type Entry, isPassive, type StepSpec, stepInWords } from './history.js';
+import { type Entry, isForMessage, isPassive, type StepSpec, stepInWords } from './history.js';
 import { pendingStep } from './io-watch.js';
 import { EntryReader } from './notes.js';
-import { RacedWaits } from './raced-waits.js';
+import type { MessageWait } from './races.js';
 import type { Step } from './step.js';
 import type { Effect } from './unawaited.js';
 
 type Race = (winner: Wait<unknown>) => void;
 
 /** A step that waits for its outcome. It is not a native promise, because awaiting a withdrawn step starts it again. */
-export class Wait<T> implements Step<T>, OpenStep, Effect {
+export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
   /** It is 0 if the run was over or cancelled before the start. */
   number = 0;
   isRead = false;
+  hasMessage = false;
   readonly trace: Error | undefined;
   readonly #execution: Execution;
   readonly #outcome = pendingStep<T>();
@@ -34,6 +35,8 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   #endedAt: { time: number; index: number; stepCount: number } | undefined;
   #error: StepError | undefined;
   #isAwaited = false;
+  /** How often the code has asked for the value. */
+  #readCount = 0;
   #user: string | undefined;
   /** The open calls of `any` that contain this step. */
   #races: Race[] = [];
@@ -46,7 +49,6 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     private readonly isOfHandler = false,
   ) {
     this.#execution = execution;
-    if (this.#isForMessage) execution.racedWaits?.onNewWait(spec);
     this.#start();
     if (spec.detached || (this.number === 0 && isPassive(spec))) return;
     if (isPassive(spec)) execution.onOpenWait();
@@ -68,7 +70,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     const decide: Race = first => {
       for (const step of steps) step.#leave(decide);
       const [key, winner] = entries.find(([, step]) => step === first) ?? entries[steps.indexOf(ended!)]!;
-      execution.unawaited.onValueRead(winner);
+      winner.#readValue();
       winner.#outcome.promise.then(value => resolve({ key, value }), reject);
     };
     if (ended && !(isInOrder && steps.some(step => step.#mayCountBefore(ended)))) {
@@ -92,6 +94,10 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     return this.#state === 'open';
   }
 
+  get readerCount(): number {
+    return this.#readCount + this.#races.length;
+  }
+
   get user(): User | undefined {
     return userOf(this.#user);
   }
@@ -104,23 +110,14 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     return 'Step';
   }
 
-  /** `Promise.race` calls the method later, in a job of its own. Only this getter has the race on its stack. */
   // biome-ignore lint/suspicious/noThenProperty: a step is meant to be awaited.
-  get then(): Step<T>['then'] {
-    if (this.#isForMessage && !this.isOfHandler && this.#state !== 'ended') {
-      this.#execution.racedWaits ??= new RacedWaits(this.#execution);
-      this.#execution.racedWaits.onRead(this);
-    }
-    return this.#then;
-  }
-
-  #then<A = T, B = never>(
+  then<A = T, B = never>(
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
     const execution = this.#execution;
     this.#read();
-    execution.unawaited.onValueRead(this);
+    this.#readValue();
     if (this.#state === 'ended' || execution.mayRecord()) {
       this.#isAwaited = true;
       this.#endIfOverdue();
@@ -169,7 +166,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
   }
 
   get #isForMessage(): boolean {
-    return this.spec.kind === 'signal' || this.spec.kind === 'update';
+    return isForMessage(this.spec);
   }
 
   // Code without a limit does not expect `undefined`, although an earlier release may have recorded a limit.
@@ -200,6 +197,8 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
         this.#start();
       } else if (reading) {
         this.#user = event.user;
+        this.hasMessage = true;
+        if (!this.isOfHandler) execution.races?.onMessage(this);
         if (kind === 'signal' && !this.#isAwaited) execution.unawaited.onSignal(this);
         this.#succeed(kind === 'update' ? requestOf(execution, name, event, reading.value) : reading.value);
       }
@@ -232,12 +231,18 @@ export class Wait<T> implements Step<T>, OpenStep, Effect {
     }
     this.#hasStarted = true;
     execution.open.set(entry.step, this);
+    if (this.#isForMessage) execution.races?.onWait(this);
   }
 
   #read(): void {
     this.isRead = true;
     this.#execution.unawaited.onRead(this);
     if (this.#error) this.#execution.unawaited.onFailureRead(this.#error, this.#execution.stepCount);
+  }
+
+  #readValue(): void {
+    this.#readCount++;
+    this.#execution.unawaited.onValueRead(this);
   }
 
   #hasEndedBefore(other: Wait<unknown>): boolean {
