@@ -192,7 +192,7 @@ test('an invalid signal is skipped and logged, and the deadline stays', async ()
   await run.start();
   assert.deepEqual(words(await run.end(1, { at: 1040, body: { cents: 'x' } })), ['signal 60']);
   assert.equal((await run.end(2, { end: 'timed_out' })).body, 'none');
-  assert.match(run.log.join('\n'), /^flow\/1: skipped a signal 'bid': invalid signal: cents.*$/);
+  assert.match(run.log.join('\n'), /^flow\/1: skipped a signal 'bid': invalid signal: cents.*\nwarning .*$/);
 });
 
 const slept = [begun, { e: 'started', step: 1, kind: 'sleep', within: 5 }];

@@ -16,7 +16,7 @@ import { DeployReport, oneLine, type VersionUse } from './report.js';
 export type RunSource = Client | { file: string } | { text: string };
 
 export interface CheckOptions extends HookOptions {
-  /** Checks the code as a strict service, and fails for each warning. Default: true if `POSTHORN_STRICT` is 1. */
+  /** Checks the code as a strict service, and fails for each warning about it. Default: true if `POSTHORN_STRICT` is 1. */
   strict?: boolean;
 }
 
@@ -80,13 +80,13 @@ class Checker {
     if (!workflow) return skip(`the code has no workflow '${kind}'`);
     if (typeof run.entries[0]?.json !== 'string')
       return skip('it is a run of a C++ program: check it with that program');
-    const { stopReason, warnings, versions } = await checkReplay(workflow, run, this.strict, this.hooks);
+    const { stopReason, warnings, skips, versions } = await checkReplay(workflow, run, this.strict, this.hooks);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
     const findingOf = (reason: string) => ({ run: run.name, reason: oneLine(reason) });
     const reason = stopReason ?? (this.strict ? warnings[0] : undefined);
     if (reason !== undefined) return void this.#report.stopping.push(findingOf(reason));
     this.#report.passedCount++;
-    this.#report.warnings.push(...warnings.map(findingOf));
+    this.#report.warnings.push(...[...warnings, ...skips].map(findingOf));
   }
 
   finish(failure?: string): DeployReport {

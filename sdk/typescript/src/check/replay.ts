@@ -10,6 +10,8 @@ import { type ExportedEntry, type History, isOpen } from './exported-runs.js';
 export interface Verdict {
   stopReason: string | undefined;
   warnings: string[];
+  /** These describe the run's past, and stop no run. */
+  skips: string[];
   /** The number that the run has for each guard. */
   versions: Map<string, number>;
 }
@@ -44,7 +46,8 @@ export async function checkReplay(program: Program, run: History, strict: boolea
   const versions = new Map(execution.versions);
   for (const { name, body } of guards) versions.set(name!, Number(body));
   const stopReason = await stopReasonOf(execution, run);
-  return { stopReason, warnings: [...warnings], versions };
+  const skips = [...new Set(execution.skips.map(({ text }) => text))].slice(0, warningsMax);
+  return { stopReason, warnings: [...warnings], skips, versions };
 }
 
 async function stopReasonOf(execution: Execution, run: History): Promise<string | undefined> {

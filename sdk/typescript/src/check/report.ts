@@ -18,7 +18,10 @@ export class DeployReport {
   passedCount = 0;
   /** The runs that would stop, at once or when they compensate. */
   readonly stopping: Finding[] = [];
-  /** The runs that would go on, but may give a wrong result. A strict check lists them in `stopping` instead. */
+  /**
+   * The runs that would go on, but may give a wrong result.
+   * A strict check lists them in `stopping` instead, unless they have only skipped a signal.
+   */
   readonly warnings: Finding[] = [];
   /** The runs that could not be read, or whose workflow the code lacks. */
   readonly unchecked: Finding[] = [];

@@ -68,7 +68,7 @@ export async function checkByReplay(original: Execution, first: number): Promise
   if (original.isRefused) return original;
   // The original reports these.
   replay.progress = replay.attributes = undefined;
-  replay.logLines.length = 0;
+  replay.logLines.length = replay.skips.length = 0;
   replay.unsentNotes = original.unsentNotes;
   replay.hasStartedIo = original.hasStartedIo;
   replay.ioCheckedAt = original.ioCheckedAt;

@@ -1,6 +1,7 @@
 import { checkInteger, checkNoOthers } from '../arguments.js';
 import type { UserFunction } from '../source-lines.js';
 import type { Execution } from './execution.js';
+import { SkippedSignals } from './skipped-signals.js';
 
 export interface CacheLimits {
   /** Default: 10,000. */
@@ -22,6 +23,8 @@ interface Cached {
 export class ExecutionCache {
   /** The end of each replay of a shared history that is in progress, by its run. */
   readonly sharedReplays = new Map<string, Promise<void>>();
+  /** A run that is replayed does not list its skipped signals again. */
+  readonly skippedSignals = new SkippedSignals();
   readonly #runs = new Map<string, Cached>();
   readonly #countMax: number;
   readonly #sizeMax: number;

@@ -33,6 +33,7 @@ import { armIoWatch } from './io-watch.js';
 import type { Race } from './race-watch.js';
 import { isMessageWait, Races } from './races.js';
 import { RunHooks } from './run-hooks.js';
+import type { Skip } from './skipped-signals.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
@@ -84,6 +85,8 @@ export class Execution implements Recipient {
   misuse: Error | undefined;
   /** Lines for the worker's log. */
   readonly logLines: string[] = [];
+  /** The worker lists and removes these after each result. */
+  skips: Skip[] = [];
   /** The entries whose notes the node lacks. */
   unsentNotes: Entry[] = [];
   unawaited = new Unawaited();
@@ -167,6 +170,7 @@ export class Execution implements Recipient {
     const second = make();
     second.#mayAssume = false;
     second.unsentNotes = first.unsentNotes;
+    second.skips = first.skips;
     await second.replay(task);
     return second;
   }

@@ -35,6 +35,7 @@ interface Candidate extends Difference {
 
 const opaque: Note = { as: 'taken', opaque: true };
 const listedPathsMax = 5;
+const causeSizeMax = 300;
 
 /** One reading of an entry's value. */
 export class EntryReader {
@@ -60,6 +61,8 @@ export class EntryReader {
     if (note.as === 'taken') return this.#readAgain(note);
     // A refused input has failed its run, so only an operator's retry replays it.
     if (this.sort === 'input') return this.#readFirst();
+    if (this.sort === 'signal' && this.#isReadable)
+      this.#onSkip(`earlier code has skipped ${this.#subject}, which this code can read: send it again`);
     return { error: new Rejection(this.execution.expected?.reason ?? `invalid ${this.sort}`) };
   }
 
@@ -77,6 +80,19 @@ export class EntryReader {
 
   get #subject(): string {
     return this.sort === 'input' ? 'the input' : `the ${this.sort} '${this.name}'`;
+  }
+
+  get #isReadable(): boolean {
+    try {
+      return !this.#isMissing && !this.#parse(() => fromJson(this.#body)).error;
+    } catch {
+      // The run has gone on without the signal, so a bug in the schema must not stop it here.
+      return false;
+    }
+  }
+
+  #onSkip(text: string, isPartial = false): void {
+    this.execution.skips.push({ subject: this.#subject, text, isPartial });
   }
 
   #parse(decode: () => unknown): Reading {
@@ -118,10 +134,33 @@ export class EntryReader {
     const reading = this.#parse(() => this.#decodeFirst());
     const { schema } = this.reader;
     if (this.sort === 'input' && !schema && !this.#isMissing && !this.execution.host.strict) return reading;
-    if (reading.error) this.#record({ as: this.sort === 'signal' ? 'skipped' : 'refused' });
+    if (reading.error) this.#recordInvalid(reading.error);
     else if (!schema || isWrittenAs(reading.value, this.#body)) this.#record({ as: 'taken' });
-    else this.#record(this.#noteFor(fromJson(comparableJson(reading.value))));
+    else this.#recordChanged(fromJson(comparableJson(reading.value)));
     return reading;
+  }
+
+  #recordInvalid(error: Error): void {
+    this.#record({ as: this.sort === 'signal' ? 'skipped' : 'refused' });
+    if (this.sort !== 'signal') return;
+    // The message of a `SyntaxError` quotes the body.
+    const cause = error instanceof SyntaxError ? 'it is not JSON' : error.message.slice(0, causeSizeMax);
+    this.#onSkip(`its code has skipped ${this.#subject}: ${cause}. Send it again when the run's release can read it`);
+  }
+
+  #recordChanged(value: unknown): void {
+    const note = this.#noteFor(value);
+    this.#record(note);
+    if (this.sort === 'input' || !note.ignored) return;
+    // A transform may have used a field that its output lacks.
+    const isUnused = (path: string) => {
+      const without = this.#tryToParse(omit(fromJson(this.#body), new Set([path])));
+      return without !== undefined && isSame({ ...differenceOf(value, without.value), value, gained: [] });
+    };
+    const unused = note.ignored.slice(0, listedPathsMax).filter(isUnused);
+    if (unused.length === 0) return;
+    const text = `its code has taken ${this.#subject} without ${inWords(unused).slice(0, causeSizeMax)}, which its schema lacks`;
+    this.#onSkip(`${text}. Add each field to the schema, and send it only to runs whose release has it`, true);
   }
 
   #record(note: Note): void {

@@ -126,6 +126,7 @@ function takeNotes({ unsentNotes, host }: Execution, bodies: Bodies): object[] |
 function retain(task: Task, execution: Execution, cache: ExecutionCache, successor = execution): void {
   const { ending } = execution;
   for (const line of execution.logLines.splice(0)) task.log(line);
+  for (const skip of execution.skips.splice(0)) cache.skippedSignals.add(execution, skip);
   if (ending?.verdict === 'stopped') task.log(`the run has stopped: ${ending.reason}`);
   if (ending) {
     cache.drop(execution.name);
