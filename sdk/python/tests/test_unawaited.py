@@ -15,6 +15,7 @@ from scripted_run import BEGUN, line_of, named
 
 line = partial(line_of, __file__)
 approved = posthorn.Signal("approved")
+asked = posthorn.Update("asked", int)
 FAILED = {"end": "failed", "reason": "no"}
 
 
@@ -264,6 +265,47 @@ def test_a_signal_that_a_loser_of_wait_has_taken_must_be_read(scripted_run: Any,
     result = [run.end(step, since=1000) for step in (1, 2, 3)][-1]
     assert result["verdict"] == ("done" if look else "stopped")
     assert look or ("without reading the signal" in result["reason"] and result["reason"].endswith(line("loser")))
+
+
+@pytest.mark.parametrize("wrap", [lambda step: step, asyncio.create_task])
+@pytest.mark.parametrize("continues", [False, True])
+@pytest.mark.parametrize("reads", [False, True])
+def test_an_update_that_a_loser_of_wait_has_taken_must_be_read(
+    scripted_run: Any, wrap: Any, continues: bool, reads: bool
+) -> None:
+    async def code(w: WorkflowContext) -> None:
+        loser = wrap(w.update(asked))
+        await asyncio.wait([loser, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
+        await w.sleep(1)
+        if reads:
+            (await loser).reply(None)
+        if continues:
+            w.continue_as_new()
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    result = [run.end(step, since=1000, body=1) for step in (2, 1, 3)][-1]
+    assert (result["verdict"] == "stopped") != reads
+    assert reads or "without reading the update" in result["reason"]
+
+
+@pytest.mark.parametrize("wrap", [lambda step: step, asyncio.create_task])
+@pytest.mark.parametrize("ends", [(2, 1, 3), (2, 3, 1)])
+@pytest.mark.parametrize("reads", [False, True])
+def test_a_loser_of_wait_that_takes_the_signal_of_a_later_wait_gets_a_warning(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, wrap: Any, ends: tuple[int, ...], reads: bool
+) -> None:
+    async def code(w: WorkflowContext) -> None:
+        loser = wrap(w.signal(approved))  # earlier
+        await asyncio.wait([loser, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
+        await w.sleep(1)
+        await asyncio.gather(w.signal(approved), *([loser] if reads else []))
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    assert [run.end(step, since=1000) for step in ends][-1]["verdict"] == "waiting"
+    assert len(caplog.messages) == (0 if reads else 1)
+    assert reads or ("waits again for the signal" in caplog.text and line("earlier") in caplog.text)
 
 
 def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run: Any) -> None:

@@ -44,11 +44,13 @@ class _Branch(asyncio.Future[Any]):
 
 
 class Observed(asyncio.Future[Any]):
-    """Holds a signal, and knows whether the code has looked at it."""
+    """Holds a signal or an update, and knows whether the code has looked at it."""
 
     is_seen = False
     holder: WorkflowTask | None = None
     """The task through which the code reads it."""
+    left_at: int | None = None
+    """The number of steps when `asyncio.wait` has last left it pending."""
 
     def __await__(self) -> Generator[Any, None, Any]:
         self.is_seen = True
@@ -69,6 +71,11 @@ class Observed(asyncio.Future[Any]):
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
         self.is_seen |= super().done()
         super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        if not (super().done() or self.get_loop().is_closed()):
+            self.left_at = self.get_loop().execution.cursor.step_count  # type: ignore[attr-defined]
+        return super().remove_done_callback(callback)
 
 
 class WorkflowGather(_Branch, WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]

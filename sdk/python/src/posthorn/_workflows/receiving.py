@@ -153,8 +153,8 @@ class Receive(Observed, Wait):
             self.sender = event.user
             if isinstance(message, Update):
                 value = UpdateRequest(execution, message, event, value)
-            elif not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
-                execution.unawaited.signals.append(self)
+            if not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
+                execution.unawaited.on_taken(self)
                 self.is_excused, self.is_seen = self.is_seen, False
             self.set_result(self._is_flag or value)
 

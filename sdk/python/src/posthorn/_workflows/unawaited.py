@@ -41,7 +41,9 @@ class Unawaited:
         self.bugs: list[BaseException] = []
         """The exceptions of tasks that are yet to be logged."""
         self.signals: list[Receive] = []
-        """The steps that have taken a signal while no code waited for them."""
+        """The steps that have taken a signal or an update while no code waited for them."""
+        self.losers: list[tuple[Receive, int]] = []
+        """Those that `asyncio.wait` had left pending, with the number of steps then."""
         self.first_new_step = 1
         """The number of the first step since the last event."""
         self.execution = execution
@@ -54,6 +56,7 @@ class Unawaited:
         """A cancellation abandons the code, which can then await nothing any more."""
         self.steps.clear()
         self.signals.clear()
+        self.losers.clear()
         self._failed.clear()
 
     def on_raised(self, error: BaseException, is_of_task: bool = False) -> None:
@@ -62,6 +65,11 @@ class Unawaited:
             self._raised = self._raised or deque(maxlen=_RAISED_MAX)
             task = execution.loop.last_task_number if is_of_task else 0
             self._raised.append(_Raised(error, execution.cursor.step_count, task))
+
+    def on_taken(self, step: Receive) -> None:
+        self.signals.append(step)
+        if (left_at := getattr(step.holder or step, "left_at", None)) is not None:
+            self.losers.append((step, left_at))
 
     def on_ignored(self, start: Entry) -> None:
         execution = self.execution
@@ -77,7 +85,8 @@ class Unawaited:
 
     def unread_signals(self) -> list[Receive]:
         """Returns the steps whose signals go to the new history, because the code has not looked at them."""
-        return [one for one in self.signals if not (one.is_seen or one.holder)] if self._has_continued else []
+        signals = self.signals if self._has_continued else ()
+        return [one for one in signals if one.start.kind == "signal" and not (one.is_seen or one.holder)]
 
     @property
     def _has_continued(self) -> bool:
@@ -95,6 +104,22 @@ class Unawaited:
         failed.clear()
         if ending and ending.verdict in ("done", "continued"):
             self._check_end()
+        elif not ending:
+            self.losers = [loser for loser in self.losers if not self._settle(*loser)]
+
+    def _settle(self, loser: Receive, left_at: int) -> bool:
+        """Returns true if the code has read the loser or has got a warning. It may still read it, so no run stops."""
+        if getattr(loser.holder or loser, "is_seen", True):
+            return True
+        steps = self.execution.cursor.open
+        if not any(number > left_at and loser.start.is_same_start(step.start) for number, step in steps.items()):
+            return False
+        text = (
+            f"its code waits again for {loser.start.label}, but this step has taken one that the code has not read: "
+            "use `w.any`, or cancel the steps that asyncio.wait leaves pending"
+        )
+        self.execution.refuse(text, loser.line, stops=False)
+        return True
 
     def _sort(self, future: asyncio.Future[Any]) -> None:
         error = _unread_error(future)
@@ -137,7 +162,7 @@ class Unawaited:
         for signal in self.signals:
             if signal.holder:
                 is_lost = not getattr(signal.holder, "is_seen", True)
-            elif self._has_continued:
+            elif self._has_continued and signal.start.kind == "signal":
                 is_lost = execution.node_is_old and not signal.is_seen
             else:
                 is_lost = not (signal.is_seen or signal.is_excused)
