@@ -7,16 +7,20 @@ from contextlib import suppress
 from types import CellType, FunctionType
 from typing import TYPE_CHECKING, Any
 
+from .attribute_readers import is_read_by_workflow
+from .own_objects import OwnObjects
 from .plain_data import digest_of_value
 
 if TYPE_CHECKING:
     from .attempt import Call
+    from .execution import Execution
 
 
 class Closure:
     """The variables and arguments of a call from a fresh replay. `twin` is the same call from another execution."""
 
-    def __init__(self, call: Call, twin: Call) -> None:
+    def __init__(self, call: Call, twin: Call, replay: Execution) -> None:
+        self._replay = replay
         cells, twin_cells = _cells_of(call), _cells_of(twin)
         # A variable or an object that both executions have belongs to the program, and steps may change it.
         self._cells = {name: cell for name, cell in cells.items() if cell is not twin_cells.get(name, cell)}
@@ -26,10 +30,17 @@ class Closure:
         self._digests = {name: digest_of_value(value, self._shared) for name, value in values.items()}
         self.unequal = self._first_difference(twin_values)
         """Describes a variable that has another value in the twin."""
+        self._objects = OwnObjects(values, twin_values, replay.workflow.module)
 
     def changed(self) -> str | None:
-        """Describes a variable that has changed since the construction."""
-        return self._first_difference(values_of(self._cells))
+        """Describes a variable or an attribute that has changed since the construction."""
+        values = values_of(self._cells)
+        if variable := self._first_difference(values) or self._objects.changed_variable(values):
+            return variable
+        for owner, name in self._objects.changed_attributes():
+            if is_read_by_workflow(self._replay, owner, name):
+                return f"the attribute '{name}' of an object of the class {type(owner).__name__}"
+        return None
 
     def _first_difference(self, values: dict[str, Any]) -> str | None:
         digests = self._digests.items()

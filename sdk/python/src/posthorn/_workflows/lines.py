@@ -42,11 +42,11 @@ def raising_line(error: BaseException, module: str) -> str | None:
 
 
 def waiting_lines(loop: WorkflowLoop, module: str) -> str:
-    lines = (_first_line(reversed(_awaiting_frames(task.get_coro())), module) for task in list(loop.tasks))
+    lines = (_first_line(reversed(awaiting_frames(task.get_coro())), module) for task in list(loop.tasks))
     return "\n    at ".join(list(dict.fromkeys(filter(None, lines)))[-_LINES_MAX:])
 
 
-def _awaiting_frames(coroutine: Any) -> list[tuple[FrameType, int]]:
+def awaiting_frames(coroutine: Any) -> list[tuple[FrameType, int]]:
     frames = []
     while frame := getattr(coroutine, "cr_frame", None):
         frames.append((frame, frame.f_lineno))

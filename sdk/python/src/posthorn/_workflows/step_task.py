@@ -76,10 +76,13 @@ async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: 
         await execution.replay(lambda: task.is_aborted)
         if task.is_aborted:
             return
-        if is_recorded and step in execution.functions:
-            await run_attempt(task, execution.functions[step], f"step {step}")
-        else:
+        if not is_recorded or step not in execution.functions:
             _stop(task, execution, step)
+        elif task.host.settings.check_replay and step in execution.cursor.open and may_replay_for_step(execution):
+            # Otherwise a run that the check has stopped would go on under the next worker, with the same mistake.
+            await _attempt_in_replica(task, execution, step)
+        else:
+            await run_attempt(task, execution.functions[step], f"step {step}")
 
 
 async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
@@ -93,7 +96,7 @@ async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
             _stop(task, replica, step)
             return
         call, has_gone_on = replica.functions[step], cached.event_count > replica.event_count
-        closure = Closure(call, twin)
+        closure = Closure(call, twin, replica)
         line = getattr(replica.cursor.open.get(step), "line", None) or line_of_function(call.function)
         if closure.unequal and (step in cached.cursor.open or not has_gone_on):
             text = f"a step reads {closure.unequal}, which " + (
