@@ -132,6 +132,7 @@ def test_an_ignored_field_stops_a_strict_run_and_warns_in_any_other(
     scripted_run: Any, caplog: pytest.LogCaptureFixture, source: str
 ) -> None:
     history = history_of(scripted_run, source, DISCOUNTED, {"cents": 1000, "discount": 400, "other": 1})
+    caplog.clear()
     renamed = bill(source, usage(("cents", int), ("rebate", int, 0)))
     assert scripted_run(renamed, strict=False).start(history)["verdict"] == "waiting"
     (warning,) = caplog.messages

@@ -170,8 +170,9 @@ def test_an_invalid_signal_is_skipped_and_logged_once_and_the_deadline_stays(scr
     assert words(run.end(1, at=1040, body={"cents": "x"})) == ["signal 60"]
     assert run.end(2, end="timed_out")["verdict"] == "done"
     run.start()
-    (message,) = caplog.messages
+    message, problem = caplog.messages
     assert message.startswith("flow/1: skipped a signal 'bid': invalid signal: cents")
+    assert problem.startswith("flow: in the run 'flow/1', its code has skipped the signal 'bid'")
 
 
 def test_an_invalid_input_fails_a_new_run_and_stops_one_that_has_steps(scripted_run):

@@ -71,11 +71,12 @@ class _Checker:
             self._replay(kind, run)
 
     def _replay(self, kind: str, run: ExportedRun) -> None:
-        reason, warnings, versions = replay_run(self.workflows[kind], run, self._is_strict)
+        reason, warnings, versions, losses = replay_run(self.workflows[kind], run, self._is_strict)
         if self._is_strict:
             reason = reason or next(iter(warnings), None)
         else:
             self.report.warnings += (Finding(run.name, one_line(text)) for text in warnings)
+        self.report.warnings += (Finding(run.name, one_line(text)) for text in losses)
         if run.is_open:
             self.versions.update((kind, change, version) for change, version in versions.items())
         if reason is None:

@@ -21,6 +21,8 @@ class Replayed(NamedTuple):
     warnings: list[str]
     versions: dict[str, int]
     """The number that the run has for each guard."""
+    losses: list[str]
+    """These describe the run's past, and stop no run."""
 
 
 class _CheckedExecution(Execution):
@@ -31,13 +33,13 @@ def replay_run(workflow: Workflow[..., Any], run: ExportedRun, is_strict: bool) 
     warnings: dict[str, None] = {}
     context = copy_context()
     context.run(strictness.set, Strictness(is_strict, warnings.setdefault))
-    reason, versions = context.run(_replay, workflow, run)
-    return Replayed(reason, list(warnings), versions)
+    reason, versions, losses = context.run(_replay, workflow, run)
+    return Replayed(reason, list(warnings), versions, losses)
 
 
 def _replay(
     workflow: Workflow[..., Any], run: ExportedRun, earlier: Execution | None = None
-) -> tuple[str | None, dict[str, int]]:
+) -> tuple[str | None, dict[str, int], list[str]]:
     before_compensations = takewhile(lambda entry: entry.get("kind") != "compensate", run.entries)
     history = [_as_for_worker(entry) for entry in before_compensations if not entry.get("hidden")]
     guards = {entry.name or "": int(entry.body or 0) for entry in history if entry.kind == "version"}
@@ -49,7 +51,8 @@ def _replay(
         if execution.has_assumed_wrongly():
             return _replay(workflow, run, execution)
         execution.stop_if_stalled()
-        return _stop_reason(execution, run), execution.versions | guards
+        losses = [*dict.fromkeys(loss.text for loss in execution.notes.losses)]
+        return _stop_reason(execution, run), execution.versions | guards, losses
 
 
 def _stop_reason(execution: Execution, run: ExportedRun) -> str | None:

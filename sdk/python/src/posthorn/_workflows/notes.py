@@ -7,11 +7,12 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._codec import dump_json, keep_unset, parse_json
-from .._codec.parts import differs
+from .._codec.parts import differs, is_model
 from .._wire.items import Bodies, Item
 from ..errors import DecodeError, Reject
 from .history import Entry
 from .json_fields import Path, changed_path, missing_paths, replaced, with_fields
+from .lost_signals import Loss
 from .plain_data import digest_of_value
 from .readers import UNKNOWN, Reader
 
@@ -22,6 +23,7 @@ _TAKEN = b'{"as":"taken"}'
 # One result carries only a part of the notes that a new field adds to a long history.
 _AMENDED_COUNT_MAX = 500
 _AMENDED_SIZE_MAX = 1 << 20
+_CAUSE_SIZE_MAX = 300
 
 
 class Unreadable(Exception):
@@ -51,6 +53,8 @@ class Notes:
         self.execution = execution
         self._new: list[Entry] = []
         self._amended: list[Entry] = []
+        self.losses: list[Loss] = []
+        """The worker lists and removes these after each result."""
 
     def read(self, subject: Subject, is_new: bool) -> Any:
         """Returns the value for the code. `is_new` is true if no code has read the entry before.
@@ -71,6 +75,8 @@ class Notes:
             # The run has failed or stopped here, so nothing depends on that decision.
             return self._read_new(subject)
         reader.decode(entry.body)
+        if reader.what == "signal":
+            self._lose(subject, f"earlier code has skipped {subject.words}, which this code can read: send it again")
         raise DecodeError(f"the {reader.what} was invalid when it arrived")
 
     def check_ignored(self, subject: Subject, value: Any) -> None:
@@ -108,8 +114,11 @@ class Notes:
         entry, reader = subject.entry, subject.reader
         try:
             value = reader.decode(entry.body)
-        except (DecodeError, Reject):
+        except (DecodeError, Reject) as error:
             self._write(entry, {"as": "skipped" if reader.what == "signal" else "refused"}, self._new)
+            if reader.what == "signal":
+                remedy = "Send it again when the run's release can read it"
+                self._lose(subject, f"its code has skipped {subject.words}: {str(error)[:_CAUSE_SIZE_MAX]}. {remedy}")
             raise
         if not reader.keeps_body and (data := _data_of(entry)) is not UNKNOWN:
             given = reader.given(value, data)
@@ -118,11 +127,23 @@ class Notes:
                 self._write(
                     entry, {"as": "taken", "value": given} | ({"ignored": ignored} if ignored else {}), self._new
                 )
+                if ignored and reader.what in ("signal", "update"):
+                    self._check_unknown_fields(subject, value, data, given)
                 return value
         if reader.what != "result" or entry.note:
             entry.note = _TAKEN
             self._new.append(entry)
         return value
+
+    def _check_unknown_fields(self, subject: Subject, value: Any, data: Any, given: Any) -> None:
+        is_on_purpose = is_model(value) and value.model_config.get("extra") == "ignore"
+        if not is_on_purpose and (path := _ignored_path(subject.reader, data, given)):
+            text = f"its code has taken {subject.words} without the field '{path[-1][:_CAUSE_SIZE_MAX]}'"
+            remedy = "Add the field to the type, and send it only to runs whose release has it"
+            self._lose(subject, f"{text}, which its type lacks. {remedy}", is_partial=True)
+
+    def _lose(self, subject: Subject, text: str, *, is_partial: bool = False) -> None:
+        self.losses.append(Loss(subject.words, text, is_partial))
 
     def _read_without_note(self, subject: Subject) -> Any:
         execution, reader = self.execution, subject.reader

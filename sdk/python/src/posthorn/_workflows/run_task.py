@@ -12,6 +12,7 @@ from ..errors import TooLargeError
 from .cache import ExecutionCache
 from .execution import Ending, Execution
 from .history import Entry, entry_in, read_history
+from .lost_signals import LostSignals
 from .replay_check import find_nondeterminism
 
 if TYPE_CHECKING:
@@ -156,6 +157,9 @@ def _result_of(execution: Execution, known: int, since: int | None, step_end: En
 def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
     while execution.unawaited.bugs:
         task.log("a task that the workflow does not await yet has raised an exception", execution.unawaited.bugs.pop(0))
+    for loss in execution.notes.losses:
+        task.host.shared(LostSignals).add(task.host, execution.workflow.name, execution.name, loss)
+    execution.notes.losses.clear()
     if execution.stop_reason:
         task.log(f"the run has stopped: {execution.stop_reason}")
     if execution.ending:
