@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { reject, signal, update, type WorkflowContext, workflow } from 'posthorn';
+import { isWaitInRace } from '#internal/workflows/dropped-waits.js';
 import { RecordedRun } from './recorded-run.js';
 import { lineOf, type Plain } from './scripted-node.js';
 import { problemsOf, virtualNode } from './virtual-node.js';
@@ -243,6 +247,22 @@ test('the node lists a run that has completed without the signal of a loser', as
   await run.signal(vote, 1);
   await run.result({ timeout: '5m' });
   assert.match(await problemsOf(node), /has lost a race and has taken signal 'vote'/);
+});
+
+test('the source shows which waits the code cannot have kept, even if a loader has moved the columns', async t => {
+  const folder = await mkdtemp(join(tmpdir(), 'posthorn-races-'));
+  t.after(() => rm(folder, { recursive: true }));
+  const file = join(folder, 'flow.ts');
+  const lines = [
+    'const first: unknown = await Promise.race<unknown>([',
+    "  kept, w.step('a, b', () => [1, 2]), // one, two",
+    '  w.update(ask), (kept = w.signal(vote)), ...others, w.signal(vote),',
+    ']);',
+    'await Promise.race([w.signal(vote)]), await Promise.any([kept]);',
+  ];
+  await writeFile(file, lines.join('\n'));
+  const found = (line: number) => [0, 1, 2, 3, 4, 5].filter(index => isWaitInRace(`${file}:${line}:1`, index));
+  assert.deepEqual([found(1), found(5)], [[2], []]);
 });
 
 test('a race in a workflow has the same winner and the same errors as elsewhere', async () => {

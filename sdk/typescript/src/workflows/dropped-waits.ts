@@ -8,6 +8,7 @@ const verdictsMax = 1000;
 const call = /[\w$.]+\.(?:sleep|sleepUntil|signal|update)\b/g;
 /** The second form is the end of a statement without a semicolon. */
 const endOfStatement = /(?:[;{})]|\belse)\s*$|(?<!\b(?:await|void|return|yield))(?<=[\w'"`\]])[ \t\r]*\n\s*$/;
+const startOfRace = /\bPromise\.(?:race|any)\b(?:<[^()]*>)?\(/g;
 const startOfTest = /(?:\b(?:if|while)\s*\(|!)\s*$/;
 
 /** Returns true if each wait on the line at `file:line:column` is a statement of its own, or is used as a truth value. */
@@ -29,15 +30,17 @@ export function isWaitInRace(place: string | undefined, index: number): boolean 
 
 /** Returns the elements of a race's list up to the first spread, without the text in their brackets. */
 function entrantsAt(place: string): string[] {
-  const { lines = [], number = 1, column = 1 } = sourceAt(place) ?? {};
-  const text = lines
+  // A loader that removes types keeps the lines, but not the columns.
+  const { lines = [], number = 1 } = sourceAt(place) ?? {};
+  const [start, another] = (lines[number - 1] ?? '').matchAll(startOfRace);
+  if (!start || another) return [];
+  const rest = lines
     .slice(number - 1, number + 50)
     .join('\n')
-    .slice(column - 1, column + 5000)
-    .replace(commentOrString, '');
-  const start = /^(?:Promise\.)?(?:race|any)\(\s*\[/.exec(text)?.[0];
+    .slice(start.index + start[0].length);
+  const text = rest.slice(0, 5000).replace(commentOrString, '').trimStart();
   let [depth, outer] = [0, ''];
-  for (const character of start ? text.slice(start.length) : '') {
+  for (const character of text.startsWith('[') ? text.slice(1) : '') {
     if ('([{'.includes(character)) depth++;
     else if (')]}'.includes(character)) depth--;
     else if (depth === 0) outer += character;
