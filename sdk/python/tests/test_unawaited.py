@@ -308,6 +308,37 @@ def test_a_loser_of_wait_that_takes_the_signal_of_a_later_wait_gets_a_warning(
     assert reads or ("waits again for the signal" in caplog.text and line("earlier") in caplog.text)
 
 
+@pytest.mark.parametrize("then", ["ends", "continues", "waits again"])
+@pytest.mark.parametrize("use", ["none", "reads", "stores", "gathers"])
+def test_a_losing_coroutine_whose_signal_is_dropped_gets_a_warning(
+    scripted_run: Any, caplog: pytest.LogCaptureFixture, then: str, use: str
+) -> None:
+    async def code(w: WorkflowContext) -> None:
+        stored = []
+
+        async def approval() -> object:
+            signal = await w.signal(approved)  # in a coroutine
+            return stored.append(signal) if use == "stores" else [signal]
+
+        loser = asyncio.create_task(approval())
+        await asyncio.wait([loser, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
+        await w.sleep(1)
+        if use == "reads":
+            await loser
+        if use == "gathers":
+            await asyncio.gather(loser, w.signal(approved))
+        if then == "continues":
+            w.continue_as_new()
+        if then == "waits again":
+            await w.signal(approved)
+
+    run = scripted_run(code, strict=True)
+    run.start()
+    assert [run.end(step, since=1000) for step in (1, 2, 3)][-1]["verdict"] != "stopped"
+    assert len(caplog.messages) == (use == "none")
+    assert use != "none" or ("its result is unread" in caplog.text and line("in a coroutine") in caplog.text)
+
+
 def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run: Any) -> None:
     async def code(w: WorkflowContext, is_valid: bool = True) -> None:
         w.on_cancel(lambda _: None)

@@ -520,7 +520,7 @@ class Execution:
             self._context.run(self.loop.run, first)
             if self.late_values and not self.stop_reason:
                 self.late_values.check()
-            if not self.stop_reason and (self.ending or self.loop.failed or self.unawaited.losers):
+            if not self.stop_reason and (self.ending or self.loop.failed or self.unawaited.has_losers):
                 self._context.run(self.unawaited.check)
         except Exception as error:
             self.stop_at(error)

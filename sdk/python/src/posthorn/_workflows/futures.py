@@ -9,6 +9,7 @@ import asyncio
 import sys
 from collections.abc import Generator, Iterator
 from contextvars import Context
+from types import FrameType
 from typing import Any, TypeVar
 
 from .._source_lines import is_user_file
@@ -43,6 +44,11 @@ class _Branch(asyncio.Future[Any]):
         return super().exception()
 
 
+def _is_reader(caller: FrameType) -> bool:
+    """From Python 3.12 on, `gather` adds no callback to a future that is done."""
+    return caller.f_code is asyncio.gather.__code__ or is_user_file(caller.f_code.co_filename)
+
+
 class Observed(asyncio.Future[Any]):
     """Holds a signal or an update, and knows whether the code has looked at it."""
 
@@ -61,7 +67,7 @@ class Observed(asyncio.Future[Any]):
         return super().result()
 
     def done(self) -> bool:
-        self.is_seen = self.is_seen or is_user_file(sys._getframe(1).f_code.co_filename)
+        self.is_seen = self.is_seen or _is_reader(sys._getframe(1))
         return super().done()
 
     def cancel(self, msg: Any = None) -> bool:
@@ -90,6 +96,9 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
     """The step that was passed to `create_task` in place of a coroutine."""
     variables: Context
     """The task's context. Python 3.11 has no `get_context`."""
+    is_read = False
+    lost_at: int | None = None
+    """The number of steps when `asyncio.wait` has last left it pending."""
 
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)
@@ -102,12 +111,32 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
         self._on_read()
         return super().result()
 
+    def done(self) -> bool:
+        is_done = super().done()
+        if is_done and self.lost_at is not None:
+            self.is_read |= _is_reader(sys._getframe(1))
+        return is_done
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self.is_read |= super().done()
+        super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        if not (super().done() or self.get_loop().is_closed()):
+            self.lost_at = self.get_loop().execution.cursor.step_count  # type: ignore[attr-defined]
+        return super().remove_done_callback(callback)
+
+    @property
+    def has_unread_result(self) -> bool:
+        return not self.is_read and getattr(self, "_result", None) is not None
+
     @property
     def is_awaited(self) -> bool:
         """The loop adds one callback of its own, and another for a step."""
         return len(self._callbacks or ()) > 1 + (self.step is not None)
 
     def _on_read(self) -> None:
+        self.is_read = True
         if self._exception and not self.get_loop().is_closed():
             self.get_loop().execution.unawaited.on_raised(self._exception, is_of_task=True)  # type: ignore[attr-defined]
 

@@ -156,6 +156,8 @@ class Receive(Observed, Wait):
             if not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
                 execution.unawaited.on_taken(self)
                 self.is_excused, self.is_seen = self.is_seen, False
+            elif not self.holder:
+                execution.unawaited.on_awaited(self)
             self.set_result(self._is_flag or value)
 
 

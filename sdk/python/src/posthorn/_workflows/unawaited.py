@@ -44,6 +44,8 @@ class Unawaited:
         """The steps that have taken a signal or an update while no code waited for them."""
         self.losers: list[tuple[Receive, int]] = []
         """Those that `asyncio.wait` had left pending, with the number of steps then."""
+        self.losing_tasks: list[tuple[Receive, WorkflowTask]] = []
+        """The steps that have taken a message for a coroutine that `asyncio.wait` had left pending."""
         self.first_new_step = 1
         """The number of the first step since the last event."""
         self.execution = execution
@@ -57,6 +59,7 @@ class Unawaited:
         self.steps.clear()
         self.signals.clear()
         self.losers.clear()
+        self.losing_tasks.clear()
         self._failed.clear()
 
     def on_raised(self, error: BaseException, is_of_task: bool = False) -> None:
@@ -70,6 +73,13 @@ class Unawaited:
         self.signals.append(step)
         if (left_at := getattr(step.holder or step, "left_at", None)) is not None:
             self.losers.append((step, left_at))
+
+    def on_awaited(self, step: Receive) -> None:
+        """The step has taken a message, and is about to wake the code that waits for it."""
+        for callback, _ in step._callbacks or ():
+            task = getattr(callback, "__self__", None)
+            if isinstance(task, WorkflowTask) and task.lost_at is not None and not task.is_awaited:
+                self.losing_tasks.append((step, task))
 
     def on_ignored(self, start: Entry) -> None:
         execution = self.execution
@@ -89,6 +99,10 @@ class Unawaited:
         return [one for one in signals if one.start.kind == "signal" and not (one.is_seen or one.holder)]
 
     @property
+    def has_losers(self) -> bool:
+        return bool(self.losers or self.losing_tasks)
+
+    @property
     def _has_continued(self) -> bool:
         ending = self.execution.ending
         return ending is not None and ending.verdict == "continued"
@@ -102,17 +116,36 @@ class Unawaited:
         for future in failed:
             self._sort(future)
         failed.clear()
-        if ending and ending.verdict in ("done", "continued"):
+        if ending and ending.verdict not in ("done", "continued"):
+            return
+        self.losing_tasks = [loser for loser in self.losing_tasks if not self._settle_task(*loser)]
+        if ending:
             self._check_end()
-        elif not ending:
+        else:
             self.losers = [loser for loser in self.losers if not self._settle(*loser)]
+
+    def _settle_task(self, step: Receive, task: WorkflowTask) -> bool:
+        """Returns true unless its result may yet be lost. The task may have stored the message, so no run stops."""
+        if not task.has_unread_result:
+            return True
+        if not (self.execution.ending or self._waits_again(step, task.lost_at or 0)):
+            return False
+        text = (
+            f"a task that asyncio.wait has left pending has taken {step.start.label}, "
+            "and its result is unread: use `w.any`, or cancel the tasks that asyncio.wait leaves pending"
+        )
+        self.execution.refuse(text, step.line, stops=False)
+        return True
+
+    def _waits_again(self, loser: Receive, left_at: int) -> bool:
+        steps = self.execution.cursor.open
+        return any(number > left_at and loser.start.is_same_start(step.start) for number, step in steps.items())
 
     def _settle(self, loser: Receive, left_at: int) -> bool:
         """Returns true if the code has read the loser or has got a warning. It may still read it, so no run stops."""
         if getattr(loser.holder or loser, "is_seen", True):
             return True
-        steps = self.execution.cursor.open
-        if not any(number > left_at and loser.start.is_same_start(step.start) for number, step in steps.items()):
+        if not self._waits_again(loser, left_at):
             return False
         text = (
             f"its code waits again for {loser.start.label}, but this step has taken one that the code has not read: "
