@@ -17,6 +17,7 @@ from mock_node import MockConnection, MockNode, mock_node
 from posthorn._wire import connection, silence
 from posthorn._wire.items import Item
 from posthorn._worker import kept_results, threads
+from posthorn._workflows import call_slots
 from real_node import until
 
 LIMIT = 1000
@@ -33,10 +34,14 @@ class Rig:
             self.starts += 1
             return self.function()
 
+        @posthorn.activity("single", concurrency=1)
+        def single() -> Any:
+            return work()
+
         self.function: Callable[[], Any] = lambda: self.starts
         self.starts = self.skipped_seconds = 0
         self.node = node
-        self.worker = posthorn.Worker("test", [work], url=node.url, release="1", drain_timeout=0)
+        self.worker = posthorn.Worker("test", [work, single], url=node.url, release="1", drain_timeout=0)
 
     async def accept(self) -> None:
         self.link = await self.node.accept()
@@ -202,6 +207,42 @@ async def test_a_function_that_has_noticed_its_abort_or_failed_runs_again(rig: R
 
     for after_loss in (reads, is_called_back, beats, is_cancelled, functools.partial(divmod, 1, 0)):
         assert await lose_a_running_attempt(rig, after_loss) == b"2", after_loss
+
+
+async def lose_the_only_slot(rig: Rig, gate: threading.Event) -> None:
+    rig.function = lambda: rig.starts != 1 or gate.wait(60)
+    await rig.begin("1", actor="single")
+    await rig.run_until(lambda: rig.starts)
+    await rig.link.close()
+    await rig.accept()
+
+
+@with_rig
+async def test_a_lost_attempt_counts_for_the_concurrency_of_its_activity(rig: Rig) -> None:
+    await lose_the_only_slot(rig, gate := threading.Event())
+    for grant in "23":
+        await rig.begin(grant, actor="single", heartbeatTimeout=20)
+    assert {(await rig.next())["t"] for _ in range(6)} == {"progress"}
+    await rig.link.send({"t": "abort", "grant": "2"})
+    while (item := await rig.next())["t"] == "progress":
+        pass
+    assert (item, rig.starts) == ({"t": "end", "grant": "2"}, 1)
+    gate.set()
+    while (item := await rig.next())["t"] == "progress":
+        pass
+    assert (item["grant"], item["verdict"], rig.starts) == ("3", "done", 2)
+
+
+def test_a_worker_warns_when_it_stops_counting_a_lost_attempt(monkeypatch: Any, caplog: Any) -> None:
+    async def run(rig: Rig) -> None:
+        await lose_the_only_slot(rig, gate := threading.Event())
+        await rig.begin("2", actor="single")
+        await rig.run_until(lambda: rig.starts == 2)
+        gate.set()
+
+    monkeypatch.setattr(call_slots, "_ABORTED_TIME_MAX", 0)
+    with_rig(run)(monkeypatch)
+    assert "exceeds the activity's concurrency" in caplog.text
 
 
 @with_rig

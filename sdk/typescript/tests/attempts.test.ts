@@ -215,3 +215,38 @@ test('a worker that was busy for less than the limit reads its input before it j
   await until(() => node.frames.length > frameCount + 2);
   assert.deepEqual([node.log, node.sockets.length], [[], 1]);
 });
+
+/** The only slot of the activity is taken by an attempt that has lost its connection. */
+async function withLostSlot() {
+  const [gate, starts] = [new Pending(), [] as string[]];
+  const code = ({ key }: StepContext) => (starts.push(key) === 1 ? gate.promise : undefined);
+  const node = new ScriptedWorker(activity('job', code, { concurrency: 1 }));
+  node.begin(call);
+  await until(() => starts.length === 1);
+  node.cut();
+  node.welcome();
+  return { node, gate, starts };
+}
+
+test('a lost attempt counts for the concurrency of its activity', async () => {
+  const { node, gate, starts } = await withLostSlot();
+  const aborted = node.begin({ ...call, key: 'aborted' });
+  node.begin({ ...call, key: 'next', heartbeatTimeout: 20 });
+  const items: Plain[] = [];
+  const count = (t: string) => items.push(...node.take()) && items.filter(item => item.t === t).length;
+  await until(() => count('progress') > 2);
+  node.push({ t: 'abort', grant: aborted });
+  await until(() => count('end') === 1);
+  assert.deepEqual(starts, ['k']);
+  gate.resolve();
+  await until(() => count('result') === 1);
+  assert.deepEqual([starts, node.log.join().includes('concurrency')], [['k', 'next'], false]);
+});
+
+test('a worker warns when it stops counting a lost attempt', async t => {
+  const { node } = await withLostSlot();
+  const later = performance.now() + 60_000;
+  t.mock.method(performance, 'now', () => later);
+  assert.equal((await node.task(call))[0]!.verdict, 'done');
+  assert.match(node.log.join(), /exceeds the activity's concurrency/);
+});

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, Generic, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, cast, overload
 
 from .._duration import Duration
@@ -13,6 +14,7 @@ from .._wire.items import body_at
 from .._worker.task import Task
 from ..errors import DecodeError, PosthornError, Reject
 from .attempt import Call, run_attempt
+from .call_slots import CallSlots
 from .function_kind import FunctionKind, check_name
 from .plain_data import Arguments
 
@@ -72,7 +74,12 @@ class Activity(FunctionKind, Generic[P, R_co]):
             task.result({"verdict": "rejected", "reason": reason_of(error)})
         else:
             call = Call(self.name, self._function, Arguments(args, kwargs), self.signature.result)
-            await run_attempt(task, call, "the call")
+            attempt = partial(run_attempt, task, call, "the call")
+            # On a test node, another worker replaces a lost one.
+            if (limit := self._options.get("concurrency")) and task.host.environment.is_real_time:
+                await task.host.shared(CallSlots).run(task, self.name, limit, attempt)
+            else:
+                await attempt()
 
 
 class _Decorator(Protocol):
