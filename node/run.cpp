@@ -231,7 +231,8 @@ private:
     constexpr std::uint16_t usual_port = 15692;
     const auto at =
         wanted.kind == elsewhere ? wanted.at : listen_address{settings_.http_listen.host, usual_port};
-    auto listening = http::server::listen(outside_, at.host, at.port, http::metrics_of(management));
+    auto listening = http::server::listen(outside_, at.host, at.port, http::metrics_of(management), {},
+                                          nullptr, nullptr, {.is_catching_up = calls_.is_catching_up});
     if (listening) {
       metrics_ = std::move(*listening);
     } else if (wanted.kind == elsewhere) {
@@ -641,7 +642,8 @@ private:
   node_durable durable_;
   node_streams streams_;
   node_live live_;
-  const http::call_routing calls_{http::is_actor_call, &http_threads_, durable_.call_stats()};
+  const http::call_routing calls_{http::is_actor_call, &http_threads_, durable_.call_stats(),
+                                  [this] { return status_.is_catching_up(); }};
   std::unique_ptr<http::dashboard_pages> pages_;
 
   // Management requests and signals: one thread, so that their handlers never meet.

@@ -5,8 +5,6 @@
 #include "broker/telemetry/node_events.hpp"
 #include "gateway/core/session_activity.hpp"
 
-#include <boost/asio/steady_timer.hpp>
-
 #include <memory>
 #include <utility>
 
@@ -43,13 +41,8 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
   // A node that is catching up may not know yet that the password has changed.
   if (request.by == login_by::password && connection_.link() == nullptr &&
       lease_of(node_.schema) == lease_state::awaited) {
-    const auto timer =
-        std::make_shared<boost::asio::steady_timer>(connection_.worker().io, lease_poll_interval);
-    const auto retry = [this, request = std::move(request), then = std::move(then)] {
-      log_in(request, then);
-    };
-    return timer->async_wait(
-        [timer, to = connection_.handle(), retry](boost::system::error_code) { to.post(retry); });
+    return connection_.call_after(lease_poll_interval, [this, request = std::move(request),
+                                                        then = std::move(then)] { log_in(request, then); });
   }
   const auto& server = connection_.server();
   const bool is_local = connection_.is_from_loopback();

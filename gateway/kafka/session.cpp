@@ -1,6 +1,7 @@
 // Framing, admission and the order of responses.
 #include "gateway/kafka/session.hpp"
 
+#include "broker/interfaces/metadata_log.hpp"
 #include "gateway/kafka/dispatch.hpp"
 #include "gateway/kafka/hub.hpp"
 #include "gateway/kafka/produce.hpp"
@@ -102,6 +103,11 @@ bool session::admit(std::string_view first, std::size_t size) {
     if (broker_.waits_for_lease() || (key == api_key::produce && !admit_produce(first))) return false;
     if (size > unreserved_size_max && !upload_ && !(upload_ = broker_.admit_upload(size))) return false;
     return key != api_key::produce || !blocked_by_.empty() || !broker_.waits_for_budget(calls_size_);
+  }
+  // SCRAM checks its proof against the users of this node, which may not know yet that the password has changed.
+  if (phase_ == phase::exchanging && lease_of(hub_.node.schema) == lease_state::awaited) {
+    retry_after(lease_poll_interval);
+    return false;
   }
   if (expects_raw_token() || !needs_login(key)) {
     if (size <= gateway::size_before_login_max) return true;

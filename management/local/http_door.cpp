@@ -102,7 +102,8 @@ struct http_door::impl {
   node_durable durable;
   node_streams streams;
   node_live live;
-  const http::call_routing calls{http::is_actor_call, &io_threads, durable.call_stats()};
+  const http::call_routing calls{http::is_actor_call, &io_threads, durable.call_stats(),
+                                 [this] { return status.is_catching_up(); }};
   http::dashboard_pages pages;
   http::node_parts shown{status,    status,    status,   administration, administration,
                          &messages, &topology, &clients, &mail,          &pages};

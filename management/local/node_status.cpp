@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "base/version.hpp"
 #include "broker/auth/auth_settings.hpp"
+#include "broker/interfaces/metadata_log.hpp"
 #include "broker/monitoring/health_history.hpp"
 #include "broker/queues/topology/broker_events.hpp"
 #include "broker/queues/working_port.hpp"
@@ -270,6 +271,11 @@ void node_status::forget_login_attempts() const {
     its->accepted = 0;
     its->refused = 0;
   }
+}
+
+bool node_status::is_catching_up() const {
+  broker* const running = broker_;
+  return running != nullptr && lease_of(running->context().schema) == lease_state::awaited;
 }
 
 std::optional<std::string> node_status::unhealthy_reason() const {

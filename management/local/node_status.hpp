@@ -73,6 +73,8 @@ public:
   [[nodiscard]] std::vector<http::login_attempts_summary> login_attempts() const override;
   void forget_login_attempts() const override;
   [[nodiscard]] std::optional<std::string> unhealthy_reason() const override;
+  // Returns true for up to 2 s after the node has lost its lease on the cluster's metadata.
+  [[nodiscard]] bool is_catching_up() const;
   [[nodiscard]] std::optional<std::string> unkept_reason() const override;
   [[nodiscard]] std::vector<http::problem_summary> list_problems() const override;
   [[nodiscard]] std::vector<http::problem_summary> list_actor_problems() const override;

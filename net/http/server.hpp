@@ -62,6 +62,9 @@ struct call_routing {
   bool (*is_call)(const request& head) = nullptr;  // null if no request is a call
   net::io_threads* threads = nullptr;              // They outlive the server and its io_context.
   std::shared_ptr<call_stats> stats = std::make_shared<call_stats>();
+  // While it returns true, all requests but anonymous reads wait, because the node's users may be outdated. That must
+  // end within `request_timeout`. It is called on the threads of the connections, and may be null.
+  std::function<bool()> is_catching_up{};
 };
 
 // The decision on a request whose body is still to come.

@@ -31,7 +31,7 @@ namespace {
 constexpr std::uint64_t drained_extra_max = 4U << 20U;
 // A client that has connected, begun a header or been refused counts as idle only after this time.
 constexpr std::chrono::seconds eviction_grace{1};
-constexpr std::chrono::milliseconds hang_up_poll_interval{100};
+constexpr std::chrono::milliseconds hang_up_poll_interval{100}, catch_up_poll_interval{20};
 constexpr auto time_without_end = std::chrono::steady_clock::time_point::max();
 // Every chunked body ends with at least "0\r\n\r\n". Beast fails an assertion if it is given four of these bytes.
 constexpr std::size_t last_chunk_size_min = 5;
@@ -58,6 +58,12 @@ bool is_probe(const request& asked) {
          (path == "/" || path == "/healthz" || path == "/metrics" || path.starts_with("/metrics/") ||
           path.starts_with("/api/health/checks/") || path.starts_with("/api/healthchecks/") ||
           path.starts_with("/api/aliveness-test/"));
+}
+
+// A query may contain a token, and a body may contain a password.
+bool is_anonymous_read(const request& asked) {
+  return asked.is_read() && asked.authorization.empty() && asked.cookie.empty() &&
+         asked.certified_user.empty() && asked.query.empty();
 }
 
 // The answer's first lines, up to the empty one.
@@ -350,6 +356,11 @@ void session::on_header(error_code failure) {
   const auto& head = parser_->get();
   idle_from_ = time_without_end;
   asked_ = head_of(head);
+  if (const auto& waits = owner_->calls.is_catching_up;
+      waits && !owner_->is_stopped && !is_anonymous_read(asked_) && waits()) {
+    const auto timer = std::make_shared<asio::steady_timer>(bytes_.get_executor(), catch_up_poll_interval);
+    return timer->async_wait([timer, self = shared_from_this()](error_code) { self->on_header({}); });
+  }
   // Strangers must not use up the connections of the dashboard and the management API.
   is_call_ = owner_->calls.is_call != nullptr && (asked_.needs_call_token || owner_->calls.is_call(asked_));
   admitted_size_max_ = UINT64_MAX;

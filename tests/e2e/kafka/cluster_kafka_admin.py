@@ -1,8 +1,12 @@
 """Topics in the metadata of a cluster."""
+import base64
+import http.client
+from concurrent.futures import ThreadPoolExecutor
+
 from cluster_harness import cluster
 from harness import equal, poll, require
 from kafka_admin import SET, alter, grow, settings_of, topics_of
-from kafka_login import SCRAM, add_user, scram
+from kafka_login import PASSWORD, SCRAM, add_user, permit, scram
 from kafka_settings import ineffective
 from kafka_stage import stage, three_nodes
 from kafka_topology import TYPE, refusals
@@ -85,6 +89,28 @@ def upgrade_from_a_release_without_topics(t, group):
         return any(each["name"] == "t" for each in three.api("GET", "exchanges"))
     poll("topics are enabled", is_created, WITHIN)
     equal((s.produce("t", [b"a"]), scram(s.connect(three), "anna").prove()), (0, 0))
+
+
+def test_a_thawed_node_rejects_an_old_password_by_scram_and_http(t):
+    s = three_nodes(t, environment=SCRAM, down_after=2)
+    one, _, three = s.nodes
+    one.api("PUT", "users/anna", {"password": PASSWORD, "tags": "management"}, 201)
+    permit(one, status=201)
+    exchange = scram(s.connect(three), "anna")
+    web = http.client.HTTPConnection("127.0.0.1", three.http_port, timeout=WITHIN)
+    login = {"Authorization": "Basic " + base64.b64encode(f"anna:{PASSWORD}".encode()).decode()}
+    web.request("GET", "/api/whoami", headers=login)
+    require(b"anna" in web.getresponse().read(), "the password works")
+    three.freeze()
+    one.wait_down(three)
+    with ThreadPoolExecutor() as pool:
+        proof = pool.submit(exchange.prove)
+        one.api("PUT", "users/anna", {"password": "new", "tags": "management"}, 204)
+        web.request("GET", "/api/whoami", headers=login)
+        three.thaw()
+        equal((proof.result(), web.getresponse().status), (58, 401))
+    web.close()
+    equal(scram(s.connect(three), "anna").prove("new"), 0)
 
 
 def test_topics_through_an_upgrade(t, older):
