@@ -60,17 +60,18 @@ workers::item poll_reply_item(std::int64_t id, const poll_answer& answer) {
 bool is_allowed_call(const token_gate& gate, const token_holder& holder, const workers::item& call) {
   using workers::call_verb;
   const workers::fields given{call};
+  std::string_view type_id;
   switch (workers::verb_of_call(call)) {
     case call_verb::control: return is_allowed_list(holder.token, given);
     case call_verb::read: return holder.token.allows_output(given.text("to"), given.text("output"));
     case call_verb::publish:
     case call_verb::find: return false;
     case call_verb::request:
-    case call_verb::send:
+    case call_verb::send: type_id = given.text_or("typeId"); break;
     case call_verb::watch: break;
   }
   return given.number_or("delay") == 0 &&
-         gate.allows(holder, given.text("to"), given.text("type"), body_text_of(given));
+         gate.allows(holder, given.text("to"), given.text("type"), body_text_of(given), type_id);
 }
 
 std::optional<workers::item> reply_for_holder(const workers::item& reply) {

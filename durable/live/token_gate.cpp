@@ -10,13 +10,32 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/telemetry/metrics_text.hpp"
+#include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_table.hpp"
+#include "durable/turns/typed_kind.hpp"
+#include "durable/workflows/run_turn.hpp"
 
 #include <algorithm>
 
 namespace posthorn::live {
 
 namespace {
+
+// A rule may name a struct of Cap'n Proto by its name or by its id, and so may a message.
+bool allows_type(const call_token& token, const actor_kind& kind, std::string_view actor,
+                 std::string_view type) {
+  if (token.allows_message(actor, type)) return true;
+  const auto name = kind.type_names.find(type);
+  if (name == kind.type_names.end()) return false;
+  // Only a struct that shares its name has a form under its id.
+  if (name->second != type) return !kind.forms.contains(type) && token.allows_message(actor, name->second);
+  if (kind.reads_only_json()) return false;
+  if (kind.workflow && type == kind.workflow_input)
+    return token.allows_message(actor, type_text(kind.workflow->input_type));
+  const auto form = kind.forms.find(type);
+  return form != kind.forms.end() && form->second.schema &&
+         token.allows_message(actor, type_text(form->second.schema->getProto().getId()));
+}
 
 // A start may bring a signal or an update. The node reads the same members, so no second one can hide another type.
 bool allows_start(const call_token& token, const actor_kind& kind, std::string_view actor,
@@ -26,14 +45,14 @@ bool allows_start(const call_token& token, const actor_kind& kind, std::string_v
     if (field.name == "body") return true;
     const auto type = parse_json(field.text).value;
     return field.name == "type" && type.is_string() && !type.get_string().starts_with("posthorn.") &&
-           token.allows_message(actor, type.get_string());
+           allows_type(token, kind, actor, type.get_string());
   };
   const auto is_allowed_field = [&](const json_member& field) {
     const auto signal = field.name == "signal" ? json_members(field.text, depth_max) : std::nullopt;
     return field.name == "input" || (signal && std::ranges::all_of(*signal, is_allowed_type));
   };
   const auto fields = json_members(body.empty() ? "{}" : body, depth_max);
-  return kind.is_workflow && token.allows_message(actor, kind.workflow_input) && fields &&
+  return kind.is_workflow && allows_type(token, kind, actor, kind.workflow_input) && fields &&
          std::ranges::all_of(*fields, is_allowed_field);
 }
 
@@ -88,13 +107,12 @@ bool token_gate::is_valid(const token_holder& holder) const {
 }
 
 bool token_gate::allows(const token_holder& holder, std::string_view actor, std::string_view type,
-                        std::string_view body) const {
+                        std::string_view body, std::string_view type_id) const {
   if (is_internal_actor(actor) || is_name_of_client(actor) || is_name_of_router(actor)) return false;
   const auto kind = kinds_of(node_).find_kind(kind_in_name(actor));
   if (type == requests::start_type) return kind && allows_start(holder.token, *kind, actor, body);
-  // A message in Cap'n Proto may name its struct by the id.
-  if (kind && kind->type_names.contains(type)) type = kind->type_names.find(type)->second;
-  return holder.token.allows_message(actor, type);
+  if (!kind) return holder.token.allows_message(actor, type);
+  return allows_type(holder.token, *kind, actor, is_routed_by_id(*kind, type, type_id) ? type_id : type);
 }
 
 token_holder::slot token_gate::admit(const token_holder& holder, token_holder::use what, bool is_continued) {

@@ -64,6 +64,11 @@ actor_kind::form form_of(const std::shared_ptr<const capnp::StructSchema>& schem
   return {check, schema};
 }
 
+bool is_routed_by_id(const actor_kind& kind, std::string_view type, std::string_view id) {
+  const auto name = kind.type_names.find(id);
+  return name != kind.type_names.end() && name->second == type && id != type && kind.forms.contains(id);
+}
+
 result<void> check_unambiguous(const actor_kind& kind, std::string_view type) {
   std::string choices;
   for (auto at = kind.forms.lower_bound("0x"); at != kind.forms.end() && at->first.starts_with("0x"); ++at) {

@@ -20,5 +20,7 @@ void add_printed_type(actor_kind& kind, const std::string& type, capnp::StructSc
 // Structs that share a name also have a form under their id. Returns `refused`, with the choices, if `type` is such a
 // name. The name of a workflow's input always means that input.
 [[nodiscard]] result<void> check_unambiguous(const actor_kind& kind, std::string_view type);
+// Returns true if `type` is a shared name, and `id` is that of one of its structs.
+[[nodiscard]] bool is_routed_by_id(const actor_kind& kind, std::string_view type, std::string_view id);
 
 }  // namespace posthorn

@@ -9,6 +9,7 @@
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/recorded_replies.hpp"
+#include "durable/turns/typed_kind.hpp"
 #include "durable/wait_reasons.hpp"
 #include "gateway/worker/effect_rights.hpp"
 
@@ -56,7 +57,7 @@ std::optional<workers::item> routed_by_type_id(const node_context& node, const w
   const auto id = given.text_or("typeId"), to = given.text_or("to");
   if (id.empty() || to.find('/') == std::string_view::npos) return std::nullopt;
   const auto kind = node.actors->find_kind(kind_in_name(to));
-  if (!kind || !kind->forms.contains(id)) return std::nullopt;
+  if (!kind || !is_routed_by_id(*kind, given.text_or("type"), id)) return std::nullopt;
   std::optional out{call};
   out->head["type"] = id;
   return out;

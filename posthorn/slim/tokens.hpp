@@ -41,10 +41,11 @@ public:
   // Allows `stored_states::page` and `count` for one value of a list or an index. Add nothing to such a rule.
   [[nodiscard]] static allow_rule list(std::string_view kind, std::string_view list, const list_value& value);
 
-  // Allows these messages, queries, signals and updates. The input of a workflow allows its start.
+  // Allows these messages, queries, signals and updates. The input of a workflow allows its start. The rule has the ids
+  // of the structs, so it allows no other struct of the same name.
   template <class... Messages>
   [[nodiscard]] allow_rule handlers() const {
-    return handlers({detail::name_of<Messages>()...});
+    return handlers({type_of<Messages>()...});
   }
   // The same with names, such as those of a kind in another language.
   [[nodiscard]] allow_rule handlers(const std::vector<std::string>& names) const;

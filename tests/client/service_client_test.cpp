@@ -8,6 +8,7 @@
 #include "posthorn/slim/http.hpp"
 #include "posthorn/slim/node.hpp"
 #include "posthorn/slim/stored_states.hpp"
+#include "posthorn/slim/tokens.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
 
@@ -478,6 +479,36 @@ TEST_CASE("structs with the same name are not confused", "[service_client]") {
   const auto third =
       client.signal_with_start<bank::Ask>(both["3"], amount(1), [](auto) {}, {.type = type_of<bank::Ask>()});
   CHECK(third.value().result().value().getText() == "outer");
+}
+
+TEST_CASE("a token for a struct allows no other struct of that name", "[service_client]") {
+  names_node names{GENERATE(false, true)};
+  const auto issuer = names.connect();
+  const auto holder_of = [&](const allow_rule& rule) {
+    const auto token = token_issuer{issuer}.create({.subject = "anna", .allow = {rule}}).value().token;
+    return names.connect({.token = [token] { return token; }});
+  };
+  const auto is_forbidden = [](const auto& outcome) {
+    return fails(outcome, errc::refused, error_detail::forbidden);
+  };
+  const auto desk = allow_rule::actor("desk/1");
+
+  const auto by_id = holder_of(desk.handlers<FolderAsk>());
+  CHECK(by_id.call<FolderAsk, bank::Line>("desk/1").value().getText() == "inner");
+  CHECK(is_forbidden(by_id.call<bank::Ask, bank::Line>("desk/1")));
+  CHECK(is_forbidden(by_id.call_json("desk/1", type_of<bank::Ask>(), "{}")));
+
+  const auto by_name = holder_of(desk.handlers({"Ask", "Deposit"}));
+  CHECK(is_forbidden(by_name.call<FolderAsk, bank::Line>("desk/1")));
+  CHECK(is_forbidden(by_name.call<bank::Ask, bank::Line>("desk/1")));
+  CHECK(by_name.call<bank::Deposit, void>("desk/1"));
+
+  const auto run = holder_of(allow_rule::actor(both["1"]).handlers<bank::Deposit, FolderAsk>().result())
+                       .start(both["1"])
+                       .value();
+  CHECK(is_forbidden(run.signal<bank::Ask>()));
+  REQUIRE(run.signal<FolderAsk>());
+  CHECK(run.result().value().getText() == "inner");
 }
 
 TEST_CASE("the name of a signal means the struct that the workflow's handle lists", "[service_client]") {
