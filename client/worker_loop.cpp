@@ -141,8 +141,9 @@ private:
     std::map<std::string_view, std::size_t> counts;
     for (const auto& one : stuck) {
       const auto kind = std::string_view{one.actor}.substr(0, one.actor.find('/'));
-      const auto slots = program_.calls_at_once.find(kind);
-      const bool fills_slots = slots != program_.calls_at_once.end() && ++counts[kind] >= slots->second;
+      const auto slots = program_.handlers.calls_at_once.find(kind);
+      const bool fills_slots =
+          slots != program_.handlers.calls_at_once.end() && ++counts[kind] >= slots->second;
       if (!one.is_call || fills_slots || stuck.size() >= settings_.concurrency) exit_for(one.actor);
     }
   }

@@ -16,7 +16,6 @@ struct worker_program {
   std::string manifest;
   worker_threads::rules handlers;
   std::function<bool()> must_stop;
-  std::map<std::string, std::size_t, std::less<>> calls_at_once{};  // by activity, if it has a limit
   const code_warnings* warnings = nullptr;
 };
 

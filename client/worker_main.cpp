@@ -92,7 +92,7 @@ result<void> serve_kinds(const worker_settings& settings,
   for (const auto& kind : manifest->kinds) {
     if (kind.is_workflow) program.handlers.run_timeouts.emplace(kind.name, kind.timeout);
     if (kind.is_activity && kind.concurrency > 0)
-      program.calls_at_once.emplace(kind.name, static_cast<std::size_t>(kind.concurrency));
+      program.handlers.calls_at_once.emplace(kind.name, static_cast<std::size_t>(kind.concurrency));
   }
   // OpenSSL may raise SIGPIPE. A thread of its own leaves the caller's signal mask alone.
   const auto without_sigpipe = [&]() -> result<void> {

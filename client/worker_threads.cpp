@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <optional>
 #include <system_error>
+#include <utility>
 
 namespace posthorn::workers {
 
@@ -58,6 +59,7 @@ public:
   }
 
   void run() {
+    if (is_call) wait_for_slot();
     if (!abort_.stop_requested()) owner_.rules_.run(*this);
     if (!has_ended_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/true);
   }
@@ -89,6 +91,30 @@ public:
   }
 
 private:
+  // The node counts only the attempts of the current connection, and only for a minute after their abort.
+  void wait_for_slot() {
+    constexpr std::chrono::milliseconds poll_interval{20};
+    const auto limit = owner_.rules_.calls_at_once.find(kind);
+    if (limit == owner_.rules_.calls_at_once.end()) return;
+    const auto is_rival = [this](const task* one) {
+      return one->has_slot_ && !one->has_ended_ && one->kind == kind;
+    };
+    const std::chrono::milliseconds heartbeat_interval{fields{content_}.number_or("heartbeatTimeout") / 4};
+    std::unique_lock held{owner_.mutex_};
+    for (auto heartbeat_at = clock::now(); !aborted_at; changed_.wait_for(held, poll_interval)) {
+      const auto now = clock::now();
+      has_slot_ = std::cmp_less(std::ranges::count_if(owner_.running_, is_rival), limit->second) &&
+                  now < owner_.start_deadline_.load();
+      if (has_slot_) return;
+      if (heartbeat_interval.count() == 0 || now < heartbeat_at) continue;
+      heartbeat_at = now + heartbeat_interval;
+      held.unlock();
+      send({boost::json::object{{"t", "progress"}}}, /*is_last=*/false);
+      flush();
+      held.lock();
+    }
+  }
+
   worker_threads& owner_;
   const item content_;
   const clock::time_point arrived_at_ = clock::now();
@@ -100,6 +126,7 @@ private:
   std::mutex send_mutex_;  // guards changes of the next two
   std::atomic<bool> has_ended_ = false;
   bool is_hung_ = false;
+  bool has_slot_ = false;  // The owner's mutex guards it.
 
 public:
   const std::string_view grant = fields{content_}.text("grant"), actor = fields{content_}.text("actor");

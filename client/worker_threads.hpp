@@ -31,6 +31,7 @@ public:
     unsigned width = 1;
     // By workflow kind: how long its code may run without yielding.
     std::map<std::string, std::chrono::milliseconds, std::less<>> run_timeouts{};
+    std::map<std::string, std::size_t, std::less<>> calls_at_once{};  // by activity, if it has a limit
   };
   struct status {
     std::size_t queued = 0, running = 0;

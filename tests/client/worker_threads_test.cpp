@@ -3,6 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <future>
 
 namespace worker_threads_test {
@@ -23,8 +24,11 @@ public:
   blocked_worker& operator=(const blocked_worker&) = delete;
 
   void add(const char* what, const char* actor) {
-    threads.on_item({boost::json::object{
-                        {"t", "task"}, {"do", what}, {"actor", actor}, {"grant", grant_text(++last_grant_)}}},
+    threads.on_item({boost::json::object{{"t", "task"},
+                                         {"do", what},
+                                         {"actor", actor},
+                                         {"grant", grant_text(++last_grant_)},
+                                         {"heartbeatTimeout", 20}}},
                     outbox_);
   }
   void release() {
@@ -52,7 +56,8 @@ public:
   }
 
 private:
-  void run(worker_task& task) const {
+  void run(worker_task& task) {
+    ++start_count;
     released_.wait();
     task.send({boost::json::object{{"t", "result"}, {"verdict", "done"}}}, /*is_last=*/true);
   }
@@ -64,8 +69,11 @@ private:
   const std::shared_ptr<worker_outbox> outbox_ = std::make_shared<worker_outbox>();
 
 public:
-  worker_threads threads{
-      {.run = [this](worker_task& task) { run(task); }, .width = 2, .run_timeouts = {{"order", 1h}}}};
+  std::atomic<int> start_count = 0;
+  worker_threads threads{{.run = [this](worker_task& task) { run(task); },
+                          .width = 2,
+                          .run_timeouts = {{"order", 1h}},
+                          .calls_at_once = {{"single", 1}}}};
 };
 
 }  // namespace
@@ -100,6 +108,23 @@ TEST_CASE("a worker starts no queued task after its deadline", "[client]") {
   REQUIRE(worker.reaches(0));
   CHECK(worker.threads.schedule().queued == 1);
   CHECK(worker.sent() == texts{"done ended"});
+}
+
+TEST_CASE("an attempt of a lost connection counts for the limit of its activity", "[client]") {
+  blocked_worker worker;
+  worker.add("call", "single/1");
+  REQUIRE(worker.reaches(1));
+  while (worker.start_count == 0) std::this_thread::yield();
+  worker.threads.abort_all();
+  worker.add("call", "single/1");
+  REQUIRE(worker.reaches(2));
+  texts sent;
+  while (sent.empty() && worker.start_count == 1) sent = worker.sent();
+  CHECK(worker.start_count == 1);
+  CHECK(std::ranges::count(sent, "progress") != 0);
+  worker.release();
+  REQUIRE(worker.reaches(0));
+  CHECK(worker.start_count == 2);
 }
 
 TEST_CASE("the age of a task includes its time in the queue", "[client]") {
