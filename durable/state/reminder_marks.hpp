@@ -16,6 +16,9 @@ namespace posthorn::reminder_marks {
 // The key of an entry is this byte and the reminder's name.
 inline constexpr char entry_tag = 't';
 
+// The timeout of a C++ actor's `ask` has a type of the program, so this header tells it from the reply.
+inline constexpr std::string_view ask_timeout_header = "x-ask-timeout";
+
 // Returns the value of the header for the reminder's message.
 [[nodiscard]] std::string set(actor_entries& entries, std::string_view name, std::uint64_t mark,
                               bool repeats);

@@ -2,14 +2,18 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "broker/telemetry/failure_streak.hpp"
 #include "durable/backlog_waker.hpp"
 #include "durable/kinds/actor_host.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/state/reminder_marks.hpp"
 #include "durable/timers/date_review.hpp"
 #include "durable/timers/due_reminders.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/message/with_header.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
@@ -23,6 +27,15 @@
 namespace posthorn {
 
 namespace {
+
+// The timeout of an ask gets its header here, because version 0.4 has stored it without one.
+envelope_ptr message_when_due(const timer_record& timer) {
+  const auto properties = timer.message->properties();
+  if (!correlation_id_of(properties).value_or("").starts_with(requests::question_start) ||
+      text_property(properties, property::type) == requests::due_type)
+    return timer.message;
+  return with_header(timer.message, reminder_marks::ask_timeout_header, field_value::of_bool(true));
+}
 
 // A reminder of a kind that does not run here waits until it does, or for this long.
 constexpr std::chrono::milliseconds unknown_delay{5000};
@@ -103,8 +116,8 @@ private:
     const auto lead = to ? leads.find(to->group) : leads.end();
     if (!to || (node_.others != nullptr && lead == leads.end())) return has_unreachable = true;
     auto& batch = moves[to->group];
-    if (is_announced(timer) ||
-        !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to, timer.message, node_.now())) {
+    if (is_announced(timer) || !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to,
+                                          message_when_due(timer), node_.now())) {
       comes_again_soon = true;
       return false;
     }

@@ -29,8 +29,6 @@ namespace {
 constexpr std::string_view capnp_content = "application/x-capnp", json_content = "application/json";
 constexpr std::size_t usual_properties_size = 240;
 constexpr std::size_t questions_max = 1000;
-// The timeout of a C++ actor's `ask` has a type of the program, so this header marks it.
-constexpr std::string_view ask_timeout_header = "x-ask-timeout";
 
 // A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
 bool is_full_for(const journal& from, const queue_port& to) {
@@ -92,7 +90,7 @@ bool is_ask_timeout(const envelope& message) {
   return correlation_id_of(properties).value_or("").starts_with(requests::question_start) &&
          (text_property(properties, property::type) == requests::due_type ||
           has_field(headers_of(properties),
-                    [](std::string_view name) { return name == ask_timeout_header; }));
+                    [](std::string_view name) { return name == reminder_marks::ask_timeout_header; }));
 }
 
 bool raw_turn::supports_sagas() const { return context().node.members_support_sagas(); }
@@ -328,9 +326,7 @@ void node_turn::send_question(const std::string& id, std::string_view to, const 
                      " replies: wait until some have arrived"};
   }
   if (late != nullptr) {
-    const field_table mark{{std::string{ask_timeout_header}, field_value::of_bool(true)}};
-    write_reminder(id, p_.when.now + within.count(),
-                   make("", p_.name, *late, {.correlation = id, .headers = &mark}), {});
+    write_reminder(id, p_.when.now + within.count(), make("", p_.name, *late, {.correlation = id}), {});
     return send_raw(to, question, id);
   }
   remind_step(id, within, id);
