@@ -123,6 +123,7 @@ public:
     now,       // to the request of this turn
     deferred,  // to an address from `defer`
     sent,      // to an address from `caller_at`; the receiver may reply in turn
+    early,     // from a child to its parent; it repeats the reply when its earlier attempts have ended
   };
   virtual ~raw_turn() = default;
   raw_turn(const raw_turn&) = delete;

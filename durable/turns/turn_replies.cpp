@@ -111,8 +111,8 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
     headers.add(std::string{requests::deferred_header}, field_value::of_bool(true));
   if (is_not_found_) headers.add(std::string{requests::not_found_header}, field_value::of_bool(true));
   // The queue of an activity marks the request if an earlier attempt may still be running.
-  if (way == reply_way::now && p_.kind.is_activity() &&
-      requests::options::of(message().properties()).is_unconfirmed)
+  if (way == reply_way::early || (way == reply_way::now && p_.kind.is_activity() &&
+                                  requests::options::of(message().properties()).is_unconfirmed))
     headers.add(std::string{requests::unconfirmed_header}, field_value::of_bool(true));
   if (!is_for_client && requests::rest_of(caller.correlation, to, requests::step_prefix).empty() &&
       kinds_of(p_.node).may_lack_handler(to, m.type))

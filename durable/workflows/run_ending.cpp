@@ -1,8 +1,10 @@
 // The part of a run's turn that ends the run: cancellations, compensations, retries, and an operator's commands.
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
+#include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/outputs/turn_outputs.hpp"
@@ -10,6 +12,7 @@
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/retry_plan.hpp"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/start_request.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -25,6 +28,12 @@ bool may_need_undo(const step_state& step) {
   return step.is_unknown() && spec.has_undo && step.end->outcome.end != step_end::done &&
          (spec.kind == step_kind::ask || spec.kind == step_kind::call) &&
          step.late->outcome.reason != unconfirmed_reason;
+}
+
+// Returns true if the note has the value that the code was given, which includes its computed defaults.
+bool has_given_value(std::string_view note) {
+  const auto parsed = parse_json(note, json_nesting_max + 1).value;
+  return parsed.is_object() && parsed.get_object().contains("value");
 }
 
 std::string unresolved_in_words(const step_state& step) {
@@ -157,7 +166,17 @@ void run_turn::end(run_state how) {
   run_.next_input = nullptr;
   if (how == run_state::completed) {
     run_.failure.clear();
-    steps_.close_successes();
+    std::vector<reply_address> parents;
+    for (const auto& text : run_.callers) {
+      if (history_.closing.empty()) break;
+      if (auto caller = reply_address::parse(text).value(); caller.to == run_.parent)
+        parents.push_back(std::move(caller));
+    }
+    if (parents.empty()) {
+      steps_.close_successes();
+    } else if (steps_.cancel_successes()) {
+      for (const auto& parent : parents) tell(parent, raw_turn::reply_way::early);
+    }
   }
   if (run_.cleanup != run_cleanup::started) run_.cleanup = run_cleanup::none;
   fail_updates();
@@ -407,7 +426,12 @@ bool run_turn::restart() {
     outputs::discard_steps(turn_, [this](const outputs::chunk_origin& of) {
       return run_.next_input || of.continuations == run_.continuations;
     });
-    begin_history(run_.next_input ? run_.next_input : entries.front().spec.input);
+    const auto& first = entries.front();
+    const bool keeps_note =
+        has_given_value(first.note) && first.spec.input &&
+        (!run_.next_input || are_equal(turn_.context().kind, *first.spec.input, *run_.next_input));
+    begin_history(run_.next_input ? run_.next_input : first.spec.input);
+    if (keeps_note) history_.append({.what = history_entry::event::noted, .note = first.note});
   } else if (run_.restart == run_restart::reset) {
     cut_history(entries);
   } else {

@@ -20,6 +20,7 @@
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/routing/topology.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -38,10 +39,6 @@ bool may_be_running(const history_entry& ended) {
   if (ended.spec.kind == step_kind::call) return !ended.outcome.is_refusal || ended.outcome.is_repeat;
   if (ended.spec.kind == step_kind::function) return true;
   return (ended.spec.kind == step_kind::child || ended.spec.has_undo) && how != step_end::failed;
-}
-
-bool is_closing_success(const step_state& step) {
-  return step.is_closing() && step.end->outcome.end == step_end::done;
 }
 
 history_entry closing_entry_of(const history_entry& ended) {
@@ -235,7 +232,7 @@ void run_steps::end(history_entry entry) {
   if (spec.has_deadline() && !was_due) turn_.cancel_reminder(reminder_of(entry.step));
   const auto has_earlier_attempt = [&] {
     if (spec.kind == step_kind::function) return entry.step != settled_;
-    return spec.kind == step_kind::call &&
+    return (spec.kind == step_kind::call || spec.kind == step_kind::child) &&
            requests::options::of(turn_.message().properties()).is_unconfirmed &&
            turn_.correlation_id() == correlation_of(entry.step);
   };
@@ -305,6 +302,11 @@ void run_steps::cancel_again(const history_entry& start) {
   cancel(ended);
 }
 
+// A child has cancelled its own when it completed.
+void run_steps::cancel_earlier_attempts(const history_entry& start) {
+  if (start.spec.kind != step_kind::child && history_.closing.find(start.step)) cancel_again(start);
+}
+
 void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool keeps_cleanup) {
   for (const auto& step : states_of(entries)) {
     if (keeps_cleanup && step.start->spec.kind == step_kind::on_cancel) continue;
@@ -315,8 +317,8 @@ void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool kee
            turn_.now(),
            step.start->spec,
            {step_end::withdrawn, nullptr, std::string{run_ended_reason}}});
-    } else if (is_closing_success(step) && history_.closing.find(number)) {
-      cancel_again(*step.start);
+    } else if (step.is_closing_success()) {
+      cancel_earlier_attempts(*step.start);
     } else if (history_.unsent.erase(number)) {
       history_.append({history_entry::event::late,
                        number,
@@ -342,7 +344,7 @@ void run_steps::close(const history_entry& closing, step_outcome how) {
   if (how.end == step_end::unknown &&
       (how.reason == unconfirmed_reason || history_.record.state == run_state::running)) {
     const auto entries = history_.read();
-    if (is_closing_success(states_of(entries).at(closing.step - 1))) how = {step_end::withdrawn};
+    if (states_of(entries).at(closing.step - 1).is_closing_success()) how = {step_end::withdrawn};
   }
   if (how.end == step_end::unknown) {
     turn_.count(run_event::unknown_outcome);
@@ -355,10 +357,21 @@ void run_steps::close_successes() {
   if (history_.closing.empty()) return;
   const auto entries = history_.read();
   for (const auto& step : states_of(entries)) {
-    if (!is_closing_success(step)) continue;
+    if (!step.is_closing_success()) continue;
     close(*step.start, {step_end::skipped});
     if (step.start->spec.is_function()) ask_for_attempt(step.start->step);
   }
+}
+
+bool run_steps::cancel_successes() {
+  if (history_.closing.empty()) return false;
+  const auto entries = history_.read();
+  const auto steps = states_of(entries);
+  for (const auto& step : steps) {
+    if (step.is_closing_success()) cancel_earlier_attempts(*step.start);
+  }
+  return std::ranges::all_of(steps,
+                             [](const auto& one) { return one.is_closing() == one.is_closing_success(); });
 }
 
 void run_steps::forget_closing() {

@@ -9,7 +9,8 @@
 // have ended, and a request with an undo until its reply.
 //
 // A function or a call that has succeeded is closing if an earlier attempt may still be running. Its time limit begins
-// when the run withdraws its steps, and only then is such a call cancelled.
+// when the run withdraws its steps, and only then is such a call cancelled. A child with such a step replies twice: once
+// with its result, and again when the step has closed. The parent's step is closing in between.
 //
 // Ownership   lives as long as its turn.
 // Threads     the handler's.
@@ -71,11 +72,15 @@ public:
   void forget_closing();
   // A completed run compensates nothing, so it does not wait for the earlier attempts of a step that has succeeded.
   void close_successes();
+  // A parent may compensate its completed child, which therefore cancels those attempts, and waits for them. Returns true
+  // if there are some, and no other step is closing.
+  [[nodiscard]] bool cancel_successes();
 
 private:
   void post(const history_entry& start, bool is_retry);
   [[nodiscard]] bool try_post(const history_entry& start, bool is_retry);
   void cancel(const history_entry& ended);
+  void cancel_earlier_attempts(const history_entry& start);
   void ask_for_resend();
   void name_child(history_entry& start) const;
   void add_child_headers(const history_entry& start, bool is_retry, field_table& to) const;

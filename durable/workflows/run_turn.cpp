@@ -267,6 +267,7 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
   const auto properties = turn_.message().properties();
   const auto type = text_property(properties, property::type);
   if (type == requests::due_type && !is_overdue) return;
+  if (closing.spec.kind == step_kind::child && requests::options::of(properties).is_unconfirmed) return;
   if (type == requests::pending_type)
     return steps_.wait_for_closing(closing.step, requests::options::of(properties).deadline);
   if (is_overdue) {

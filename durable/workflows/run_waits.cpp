@@ -52,8 +52,11 @@ public:
     } else if (step.is_open()) {
       on_lost(start, state);
     } else if (start.spec.kind == step_kind::child) {
-      state == request_state::present ? steps_.cancel_again(start)
-                                      : steps_.wait_for_closing(number, turn_.now());
+      if (state != request_state::present) {
+        steps_.wait_for_closing(number, turn_.now());
+      } else if (!step.is_closing_success()) {
+        steps_.cancel_again(start);
+      }
     }
     history_.save();
   }

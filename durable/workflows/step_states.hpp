@@ -18,13 +18,18 @@ struct step_state {
   [[nodiscard]] bool is_closing() const noexcept {
     return end != nullptr && end->is_closing && late == nullptr;
   }
+  // It has succeeded, but an earlier attempt may still be running.
+  [[nodiscard]] bool is_closing_success() const noexcept {
+    return is_closing() && end->outcome.end == step_end::done;
+  }
   [[nodiscard]] bool is_unknown() const noexcept {
     return late != nullptr && late->outcome.end == step_end::unknown;
   }
   // Returns false if the reply to its request may still come.
   [[nodiscard]] bool is_settled() const noexcept { return !is_unknown() || start->spec.is_function(); }
   [[nodiscard]] bool is_late_success() const noexcept {
-    return late != nullptr && late->outcome.end == step_end::done;
+    return late != nullptr && late->outcome.end == step_end::done &&
+           (end == nullptr || end->outcome.end != step_end::done);
   }
   // Returns true if its end or its late outcome proves that it has had no effect.
   [[nodiscard]] bool is_refused_by(const history_entry* outcome) const noexcept {
