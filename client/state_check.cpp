@@ -10,6 +10,8 @@
 #include "durable/turns/json_bodies.hpp"
 #include "persist/lmdb/keys.hpp"
 
+#include <vector>
+
 namespace posthorn {
 
 namespace {
@@ -58,6 +60,20 @@ result<void> check_index_of_state(const std::string& name, const actor_kind::ind
   return refused("threw an exception: " + current_exception_text());
 }
 
+// The store has no type of a value, and a kind declares no maps. So any valid message passes.
+result<void> check_map_values(const actor_line& line) {
+  if (!line.maps) return {};
+  for (const auto& one : *line.maps) {
+    if (line.map_format == body_format::json)
+      return refused("the map " + in_quotes(one.map) + " contains JSON, which a kind in C++ cannot read");
+    const auto bytes = as_key(one.value);
+    // The copy is aligned.
+    if (const auto checked = check_tree(std::vector<std::byte>{bytes.begin(), bytes.end()}); !checked)
+      return with_context("a value of the map " + in_quotes(one.map) + ' ', checked.error());
+  }
+  return {};
+}
+
 }  // namespace
 
 result<std::string> check_exported_state(const actor_kind& kind, const actor_line& line) {
@@ -75,6 +91,7 @@ result<std::string> check_exported_state(const actor_kind& kind, const actor_lin
         is_list_name(name) ? "the list " + in_quotes(name.substr(1)) : "the index " + in_quotes(name);
     return with_context(which + ' ', checked.error());
   }
+  if (const auto checked = check_map_values(line); !checked) return checked.error();
   return warning;
 }
 

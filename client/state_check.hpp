@@ -9,7 +9,8 @@
 
 namespace posthorn {
 
-// Runs the migrations, indexes and lists. Returns a warning or an empty string, or else why the actor would fail.
+// Runs the migrations, indexes and lists, and validates the values of the maps. Returns a warning or an
+// empty string, or else why the actor would fail.
 [[nodiscard]] result<std::string> check_exported_state(const actor_kind& kind, const actor_line& line);
 
 }  // namespace posthorn

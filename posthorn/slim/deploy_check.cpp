@@ -18,6 +18,8 @@
 #include <algorithm>
 #include <fstream>
 #include <iostream>
+#include <map>
+#include <set>
 #include <utility>
 
 namespace posthorn {
@@ -50,6 +52,59 @@ void add_state_finding(std::vector<state_check_report::finding>& all, const std:
   }
 }
 
+// Lists what the check cannot know about maps. C++ code names a map and its type only in its handlers, which
+// the check does not run.
+class unchecked_maps {
+public:
+  void add(const std::string& kind, const actor_line& line) {
+    constexpr std::size_t names_max = 100;
+    if (!line.maps) return unread_[kind].add(line.actor);
+    std::set<std::string_view> names;
+    for (const auto& one : *line.maps) names.insert(one.map);
+    auto& known = stored_[kind];
+    bool has_further = false;
+    for (const auto name : names) {
+      if (known.size() < names_max || known.contains(name)) {
+        known[std::string{name}].add(line.actor);
+      } else {
+        has_further = true;
+      }
+    }
+    if (has_further) further_[kind].add(line.actor);
+  }
+
+  void describe(std::vector<std::string>& to) const {
+    for (const auto& [kind, maps] : stored_) {
+      for (const auto& [name, with_map] : maps)
+        to.push_back("the map " + in_quotes(name) + " has entries in " + with_map.in_words(kind) +
+                     ". Its name and the type of its values were not checked: compare them with the code");
+    }
+    for (const auto& [kind, which] : further_)
+      to.push_back("further maps have entries in " + which.in_words(kind) + ". The same holds for them");
+    for (const auto& [kind, which] : unread_)
+      to.push_back("the maps of " + which.in_words(kind) +
+                   ", were not checked: the source lacks them, or they exceed 3 MiB");
+  }
+
+private:
+  struct counted_actors {
+    void add(const std::string& actor) {
+      if (count++ == 0) first = actor;
+    }
+    [[nodiscard]] std::string in_words(const std::string& kind) const {
+      return std::to_string(count) + (count == 1 ? " actor of " : " actors of ") + in_quotes(kind) +
+             ", such as " + first;
+    }
+
+    std::size_t count = 0;
+    std::string first{};
+  };
+
+  // The first key is the kind.
+  std::map<std::string, std::map<std::string, counted_actors, std::less<>>> stored_;
+  std::map<std::string, counted_actors> further_, unread_;
+};
+
 // Takes an export in pieces of any size, and checks each run and each state as soon as it is complete.
 class export_checker {
 public:
@@ -78,7 +133,7 @@ public:
         leave_out(not_checked + "the kind is event-sourced");
         continue;
       }
-      const auto exported = source.export_lines(name + '/', write, /*state_only=*/true);
+      const auto exported = source.export_lines(name + '/', write);
       if (!exported && exported.error().code != errc::refused) return exported.error();
       // A kind that the node does not know is new, and has no states.
       if (!exported && exported.error().detail != error_detail::not_found) {
@@ -86,8 +141,8 @@ public:
         continue;
       }
       report_.states.was_made = true;
-      if (!exported) continue;
-      for (const auto& one : exported->failed) fail_state(one.actor, "it could not be read: " + one.reason);
+      if (!exported || exported->failed.empty()) continue;
+      if (auto added = add_states_without_maps(source, name, *exported); !added) return added;
     }
     return {};
   }
@@ -116,11 +171,29 @@ public:
       leave_out("the open runs were not checked: the source has only states");
       report_.has_runs = false;
     }
+    maps_.describe(report_.states.left_out);
     if (!outcome) report_.failure = outcome.error().text;
     return std::move(report_);
   }
 
 private:
+  // An actor may be too large for a line, or change too often, only because of its maps and reminders.
+  result<void> add_states_without_maps(const stored_states& source, const std::string& kind,
+                                       const state_report& first) {
+    std::set<std::string> names;
+    for (const auto& one : first.failed) names.insert(one.actor);
+    const auto write = [&](std::string_view text) {
+      if (const auto line = actor_line::read(text); line && names.contains(line->actor)) check_state(text);
+      return result<void>{};
+    };
+    const auto exported = source.export_lines(kind + '/', write, /*state_only=*/true);
+    if (!exported) return exported.error();
+    for (const auto& one : exported->failed) {
+      if (names.contains(one.actor)) fail_state(one.actor, "it could not be read: " + one.reason);
+    }
+    return {};
+  }
+
   result<void> end_line() {
     ++line_count_;
     auto line = std::exchange(line_, {});
@@ -149,6 +222,7 @@ private:
     const auto name = line->actor.substr(0, line->actor.find('/'));
     const auto kind = actors_.find(name);
     if (kind == actors_.end()) return fail_state(line->actor, "the code has no kind " + in_quotes(name));
+    maps_.add(name, *line);
     const auto warning = check_exported_state(*kind->second, *line);
     if (!warning) return fail_state(line->actor, warning.error().text);
     if (!warning->empty()) add_state_finding(report_.states.warnings, line->actor, *warning);
@@ -179,6 +253,7 @@ private:
   bool has_run_lines_ = false;
   workflows::export_reader reader_;
   std::string line_;
+  unchecked_maps maps_;
   deploy_report report_;
 };
 

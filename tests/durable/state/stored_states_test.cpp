@@ -410,7 +410,10 @@ TEST_CASE("an import and a check read the JSON of a former struct", "[durable][s
   const auto kind = accounts().schema_version(1).migrate<bank::Line>(
       0, [](auto old, auto now) { now.setBalance(std::ssize(old.getText())); });
   const std::string line = R"({"actor":"account/a","version":0,"state":{"text":"xxx"}})";
-  CHECK(check_exported_states(line, kind).text() == "states: 1 passed, 0 would fail\n");
+  CHECK(
+      check_exported_states(line, kind).text() ==
+      "the maps of 1 actor of 'account', such as account/a, were not checked: the source lacks them, or they "
+      "exceed 3 MiB\nstates: 1 passed, 0 would fail\n");
   bank_node bank{kind};
   CHECK(bank.states.import_lines(line).value().created == 1);
   CHECK(bank.balance("a") == 3);
@@ -471,7 +474,7 @@ TEST_CASE_METHOD(bank_node, "a check runs the migrations, indexes and lists of n
                  "[durable][states]") {
   for (const auto* const id : {"a", "b"}) deposit(id, 13);
   deposit("c", 1);
-  CHECK(check_states(states, accounts()).text() == "states: 3 passed, 0 would fail\n");
+  CHECK(check_states(states, accounts()).text().ends_with("\nstates: 3 passed, 0 would fail\n"));
   const auto report = check_states(states, accounts_in_cents());
   CHECK_FALSE(report.passed());
   CHECK_THAT(report.text(), ContainsSubstring("account/a and 1 more would fail") &&
@@ -489,6 +492,46 @@ TEST_CASE_METHOD(bank_node, "a check runs the migrations, indexes and lists of n
   CHECK_THAT(check_exported_states(text + "{\n", accounts()).text(), ContainsSubstring("line 4 would fail"));
 }
 
+TEST_CASE_METHOD(bank_node, "a check names the stored maps, and fails for an unreadable value",
+                 "[durable][states]") {
+  for (const auto* const id : {"a", "b"}) deposit(id, 1);
+  deposit("a", 2);
+  const auto renamed = account_kind("account").on<bank::Deposit>(
+      [](account_turn& t, auto) { (void)t.map<bank::Line>("payments").get("1"); });
+  for (const auto& report : {check_states(states, renamed), check_exported_states(exported(), renamed)}) {
+    CHECK(report.passed());
+    CHECK_THAT(report.text(), ContainsSubstring("the map 'deposits' has entries in 2 actors of 'account'") &&
+                                  ContainsSubstring("name and the type of its values were not checked"));
+  }
+  CHECK_THAT(check_exported_states(exported(/*state_only=*/true), renamed).text(),
+             ContainsSubstring("the maps of 2 actors of 'account', such as account/a, were not checked"));
+  const auto checked = [&renamed](const std::string& maps) {
+    return check_exported_states(R"({"actor":"account/a","state":{},)" + maps + '}', renamed).text();
+  };
+  CHECK(checked(R"("maps":{})") == "states: 1 passed, 0 would fail\n");
+  CHECK_THAT(checked(R"("maps":{"deposits":{"1":{"amount":1}}})"),
+             ContainsSubstring("account/a would fail: the map 'deposits' contains JSON"));
+  CHECK_THAT(checked(R"("mapBytes":{"deposits":{"1":"/////w=="}})"),
+             ContainsSubstring("account/a would fail: a value of the map 'deposits' "));
+}
+
+TEST_CASE("a check reads the state of an actor whose maps are too large", "[durable][states]") {
+  bank_node bank{accounts().on<bank::Line>([](account_turn& t, auto) {
+    const std::string text(std::size_t{100} << 10U, 'x');
+    for (int key = 0; key < 32; ++key)
+      t.map<bank::Line>("lines").put(std::to_string(key), [&text](auto line) { line.setText(text); });
+  })};
+  bank.deposit("a", 13);
+  bank.deposit("ab", 1);
+  (void)bank.node.send<bank::Line>("account/a", [](auto) {});
+  bank.node.run();
+  CHECK_THAT(check_states(bank.states, accounts()).text(),
+             ContainsSubstring("the maps of 1 actor of 'account', such as account/a, were not checked") &&
+                 ContainsSubstring("states: 2 passed, 0 would fail"));
+  CHECK_THAT(check_states(bank.states, accounts_in_cents()).text(),
+             ContainsSubstring("unlucky") && ContainsSubstring("states: 1 passed, 1 would fail"));
+}
+
 TEST_CASE_METHOD(bank_node, "the check of a program takes runs and states from one source",
                  "[durable][states]") {
   const auto runs = workflow_kind<bank::Ask>("run", idle_run);
@@ -501,7 +544,9 @@ TEST_CASE_METHOD(bank_node, "the check of a program takes runs and states from o
   };
   const std::string one_run = "1 passed, 0 would stop, 0 not checked\n";
   CHECK(check(of_runs, accounts(), runs).text() == one_run);
-  CHECK(check(of_runs + of_states, accounts(), runs).text() == "states: 1 passed, 0 would fail\n" + one_run);
+  CHECK(check(of_runs + of_states, accounts(), runs)
+            .text()
+            .ends_with("\nstates: 1 passed, 0 would fail\n" + one_run));
   CHECK_FALSE(check(of_states + of_runs, accounts_in_cents(), runs).passed());
   CHECK(check(of_states, accounts()).passed());
   CHECK_THAT(check(of_states, accounts(), runs).text(), ContainsSubstring("the open runs were not checked"));
