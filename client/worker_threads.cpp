@@ -19,6 +19,7 @@ public:
   [[nodiscard]] std::chrono::milliseconds age() const override {
     return std::chrono::duration_cast<std::chrono::milliseconds>(clock::now() - arrived_at_);
   }
+  [[nodiscard]] bool is_from_0_4() const override { return outbox_->is_for_0_4; }
   [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
 
   void send(item out, bool is_last) override {

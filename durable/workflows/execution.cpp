@@ -5,7 +5,6 @@
 #include "base/stack_trace.hpp"
 #include "durable/activities/running_call.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/portable_exceptions.hpp"
 #include "durable/workflows/run_senders.hpp"
@@ -173,10 +172,11 @@ void execution::end_step(std::uint32_t step, step_outcome outcome) {
     while (!taken_signals_.empty() && taken_signals_.back()->is_read_) taken_signals_.pop_back();
     taken_signals_.push_back(which);
   }
+  if (which->spec.kind == step_kind::update && outcome.end == step_end::done) taken_updates_.push_back(which);
   which->set_outcome(std::move(outcome));
   end(*which);
-  // If the code has dropped the loser of a race, its failure ends here, and nothing can read its signal.
-  if ((which->failure() || which->spec.kind == step_kind::signal) && !is_over()) {
+  // If the code has dropped the loser of a race, its failure ends here, and nothing can read its message.
+  if ((which->failure() || reads_inbox(which->spec.kind)) && !is_over()) {
     const oversight_scope collecting{oversights_};
     which.reset();
   }
@@ -223,7 +223,10 @@ void execution::run_until_waiting() {
     const oversight_scope collecting{oversights_};
     const keeping_scope keeping{kept_};
     for (;;) {
-      if (ready_.empty() || is_over()) check_lost_signals();
+      if (ready_.empty() || is_over()) {
+        check_lost_signals();
+        check_lost_updates();
+      }
       if (!oversights_.empty()) report_oversights();
       if (is_over() || has_stopped()) break;
       if (ready_.empty()) {
@@ -233,6 +236,8 @@ void execution::run_until_waiting() {
       run_next();
       if (is_over()) check_end();
       if (continuation_) unwind();
+      if (cancelled_root_ && root_->has_ended() && !root_->thrown_ && !has_stopped())
+        destroy_cancelled_code();
     }
   });
   is_running_ = false;
@@ -288,6 +293,7 @@ void execution::detach(step_wait& child) {
     throw std::invalid_argument{"cannot detach " + step_in_source(child.spec, child.line) +
                                 ": it must be a child that has no undo and has not started"};
   child.spec.is_detached = child.is_used_ = true;
+  check_not_dropped(child.spec, child.line);
   if (!accepts_steps()) return;
   child.is_awaited_ = child.has_started_ = true;
   child.start(*this);
@@ -376,6 +382,7 @@ void execution::resume(wait& which) {
     end(which);
   }
   which.outcome_ = {};
+  which.is_read_ = false;
 }
 
 void execution::keep_running(const std::shared_ptr<wait>& which) {
@@ -467,6 +474,7 @@ const history_entry* execution::start_step(step_spec& spec, source_line line) {
   // The run was cancelled before it had recorded this step.
   if (is_cancellation(next_)) return nullptr;
   add_digest(spec);
+  note_cleanup_step(spec);
   if (next_ == history_.size()) {
     check_withdrawals();
     if (has_stopped()) return nullptr;
@@ -494,9 +502,7 @@ bool execution::accepts_steps() {
 }
 
 void execution::record(step_spec spec, source_line line) {
-  if (is_destroying_losers_ && has_effect(spec.kind) && oversights_.size() < unsafe_code_max)
-    oversights_.push_back({"its code ends before the loser of a `race`, so a destructor's " +
-                           step_in_source(spec, line) + " is dropped. Await that coroutine, or use `any`"});
+  check_not_dropped(spec, line);
   if (accepts_steps()) start_step(spec, line);
 }
 

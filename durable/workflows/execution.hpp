@@ -92,6 +92,12 @@ public:
   [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
   [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
   [[nodiscard]] std::set<std::uint32_t> unread_signals() const override;
+  // The code has continued as new, but its node may drop the unread signals. Throws `run_stopped` if that stops the run.
+  void check_unread_signals(bool may_stop);
+  // Replays the history of a run that is cancelled or terminated, and destroys the coroutines. Returns a warning for
+  // each step that their destructors lose. Nothing else of this object is of use afterwards.
+  [[nodiscard]] std::vector<std::string> find_dropped_steps(std::vector<history_entry> history,
+                                                            std::int64_t now);
   // Call it in a handler of any exception from this object. Returns the reason without the run's name.
   [[nodiscard]] std::string reason_of_exception() const;
   // Returns the number of each guard that the code has asked for.
@@ -225,8 +231,13 @@ private:
   void check_recorded_value(const history_entry& entry);
   void report_oversights();
   void check_lost_signals();
+  void check_lost_updates();
   void check_end();
   void destroy_losers();
+  void destroy_cancelled_code();
+  // Reports the step of a destructor if it has an effect that the run now loses.
+  void check_not_dropped(const step_spec& spec, source_line line);
+  void note_cleanup_step(const step_spec& spec);
 
   const std::string name_;
   const body* const code_;
@@ -244,7 +255,10 @@ private:
   bool lacks_guard_ = false;
   const body* replayed_ = nullptr;  // valid during a replay
   std::optional<bool> has_passed_end_;
-  std::vector<std::shared_ptr<step_wait>> taken_signals_;  // The code may not have read them.
+  // The code may not have read these messages.
+  std::vector<std::shared_ptr<step_wait>> taken_signals_, taken_updates_;
+  // A hash of the receiver and the type of each compensation, and of each step of the clean-up code.
+  std::vector<std::uint64_t> cleanup_steps_;
   std::vector<unpaired_withdrawal> unpaired_;
   std::vector<std::pair<std::uint64_t, layout_state>> layouts_;  // by the id of the struct
   std::vector<oversight> oversights_;
@@ -265,7 +279,7 @@ private:
   std::vector<std::shared_ptr<const void>> kept_;  // see `keep_for_run`
   bool is_running_ = false, is_in_run_once_ = false, is_in_condition_ = false, resumes_losers_ = false;
   bool is_in_order_ = false, is_after_old_event_ = false;  // The last event has a `since`, or is one of 0.4.
-  bool is_destroying_losers_ = false;
+  bool is_destroying_losers_ = false, is_destroying_cancelled_ = false;
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;

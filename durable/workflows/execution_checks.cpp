@@ -2,6 +2,7 @@
 // collects a warning. See docs/services/strict.md.
 #include <algorithm>
 #include <unordered_map>
+#include <utility>
 #include "base/readable_text.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/unsafe_code.hpp"
@@ -9,6 +10,7 @@
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/value_digest.hpp"
 #include "durable/workflows/value_layout.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 
 namespace posthorn::workflows {
 
@@ -40,6 +42,10 @@ std::string revision_name(const step_spec& spec) {
   if (spec.kind == step_kind::child) return spec.name.substr(0, spec.name.find('/'));
   if (spec.kind == step_kind::call || spec.kind == step_kind::answer || !spec.input) return spec.name;
   return readable_type(type_text(spec.input->type));
+}
+
+std::uint64_t hash_of_receiver_and_type(const step_spec& spec) {
+  return lasting_hash(spec.name) ^ (spec.input ? spec.input->type : 0);
 }
 
 }  // namespace
@@ -149,6 +155,31 @@ void execution::check_lost_signals() {
   }
 }
 
+// A continuation does not keep such an update.
+void execution::check_lost_updates() {
+  if (cancelled_root_ || root_->has_failed()) return;
+  std::erase_if(taken_updates_, [](const std::shared_ptr<step_wait>& step) {
+    if (step->is_read_) return true;
+    if (step.use_count() > 1) return false;
+    oversight_scope::add({"its code never reads " + step_in_source(step->spec, step->line) +
+                          ", which a step has taken, as the loser of a `race` does. Use `any`, or await that "
+                          "step again and answer it"});
+    return true;
+  });
+}
+
+void execution::check_unread_signals(bool may_stop) {
+  expects(continuation_ != nullptr, "only a continuation keeps the signals that steps have taken");
+  for (const auto& step : taken_signals_) {
+    if (step->is_read_) continue;
+    report("its code continues as new without reading " + step_in_source(step->spec, step->line) +
+               ", which a step has taken. A node of version 0.4 loses that signal: read it first, or upgrade "
+               "posthornd",
+           may_stop);
+  }
+  if (has_stopped()) throw run_stopped{stop_reason_};
+}
+
 void execution::check_end() {
   for (const auto& weak : std::exchange(bugs_, {})) {
     if (const auto bug = weak.lock()) bug->report();
@@ -163,6 +194,8 @@ void execution::check_end() {
   if (!continuation_ && !cancelled_root_) destroy_losers();
 }
 
+// --- destructors ---
+
 // The code has ended, so the steps of their destructors are not recorded. Their unfinished work is no oversight.
 void execution::destroy_losers() {
   std::vector<oversight> ignored;
@@ -172,6 +205,60 @@ void execution::destroy_losers() {
   unowned_.clear();
   is_destroying_losers_ = false;
   is_running_ = true;
+}
+
+// The clean-up code may refer to the frames of the workflow, so it goes first. Only its outcome stays.
+void execution::destroy_cancelled_code() {
+  std::vector<oversight> ignored;
+  const oversight_scope collecting{ignored};
+  const auto ended = std::make_shared<step_wait>(step_spec{step_kind::sleep});
+  ended->outcome_ = root_->outcome_;
+  ended->has_ended_ = true;
+  auto progress = progress_;
+  auto attributes = attributes_;
+  const bool was_running = std::exchange(is_running_, false);
+  is_destroying_cancelled_ = true;
+  ready_.clear();
+  unowned_.clear();
+  std::exchange(root_, ended).reset();
+  std::exchange(cancelled_root_, ended).reset();
+  is_destroying_cancelled_ = false;
+  is_running_ = was_running;
+  progress_ = std::move(progress);
+  attributes_ = std::move(attributes);
+}
+
+std::vector<std::string> execution::find_dropped_steps(std::vector<history_entry> history, std::int64_t now) {
+  expects(!root_ && code_ != nullptr && !rules_.is_strict, "a new execution with code examines a history");
+  try {
+    replay(std::move(history), now);
+  } catch (...) {
+    return {};  // A run may end although its code does not match its history.
+  }
+  // Clean-up code may take the same steps. `destroy_cancelled_code` follows it at a cancellation.
+  if (is_over() || !std::ranges::all_of(cleanups_, [](const auto& one) { return one.expired(); })) return {};
+  warnings_.clear();
+  destroy_cancelled_code();
+  return take_warnings();
+}
+
+void execution::note_cleanup_step(const step_spec& spec) {
+  if (spec.kind == step_kind::on_failure || cancelled_root_)
+    cleanup_steps_.push_back(hash_of_receiver_and_type(spec));
+}
+
+// A cancellation and a termination must succeed, so they do not stop a strict run.
+void execution::check_not_dropped(const step_spec& spec, source_line line) {
+  if (is_destroying_losers_ && has_effect(spec.kind) && oversights_.size() < unsafe_code_max)
+    oversights_.push_back({"its code ends before the loser of a `race`, so a destructor's " +
+                           step_in_source(spec, line) + " is dropped. Await that coroutine, or use `any`"});
+  if (!is_destroying_cancelled_ || (!has_effect(spec.kind) && spec.kind != step_kind::write)) return;
+  if (std::ranges::count(cleanup_steps_, hash_of_receiver_and_type(spec)) != 0) return;
+  report(
+      "a destructor's " + step_in_source(spec, line) +
+          " is dropped when the run is cancelled or terminated. Repeat it in `w.on_cancel`, or register the "
+          "message with `undo` or `w.on_failure`",
+      /*may_stop=*/false);
 }
 
 }  // namespace posthorn::workflows

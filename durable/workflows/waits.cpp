@@ -143,18 +143,24 @@ void group_wait::on_part_ended(execution& run) {
     while (ended_count_ < parts_.size() && parts_[ended_count_]->has_ended()) ++ended_count_;
     if (ended_count_ != parts_.size()) return;
     share_failures();
-    for (const auto& part : parts_) part->is_read_ = true;
+    for (const auto& part : parts_) mark_known(*part);
     return run.end(*this);
   }
   const auto ended = first_ended(run);
   if (!ended) return;
   first_ = ended;
-  parts_[*ended]->is_read_ = true;
+  mark_known(*parts_[*ended]);
   run.end(*this);
   for (const auto& part : parts_) part->has_lost_race_ = until_ == until::race && !part->is_read_;
   if (until_ == until::any) return on_withdrawn(run);
   for (const auto& part : parts_) run.keep_running(part);
   if (stand_in_) run.withdraw(*stand_in_);
+}
+
+// An update needs an answer, so the code has to read the step itself.
+void group_wait::mark_known(wait& part) {
+  const auto* const step = dynamic_cast<const step_wait*>(&part);
+  if (step == nullptr || step->spec.kind != step_kind::update) part.is_read_ = true;
 }
 
 // Code that has read one failure of an `all` knows that the whole has failed.

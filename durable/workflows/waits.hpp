@@ -168,6 +168,8 @@ private:
   // Returns the part that decides an `any` or a `race`, if there is one.
   [[nodiscard]] std::optional<std::size_t> first_ended(const execution& run) const;
   void share_failures();
+  // The code knows the outcome of the part from that of the group.
+  static void mark_known(wait& part);
 
   const until until_;
   const std::vector<std::shared_ptr<wait>> parts_;

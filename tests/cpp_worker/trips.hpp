@@ -38,9 +38,33 @@ inline posthorn::flow<Tally> trip(posthorn::workflow& w, Pass::Reader pass) {
   co_return fill;
 }
 
+// The first history takes a signal `Add` that it never reads, and continues after `Hold`. The second returns the next number.
+inline posthorn::flow<Tally> relay(posthorn::workflow& w, Pass::Reader pass) {
+  const auto next = w.signal<Add>();
+  if (!pass.hasHow()) {
+    const auto added = co_await next;
+    co_return [number = added->getNumber()](Tally::Builder out) { out.setSum(number); };
+  }
+  co_await w.race(next, w.sleep(std::chrono::milliseconds{0}));
+  w.report<Tally>([](Tally::Builder out) { out.setCount(1); });
+  co_await w.signal<Hold>();
+  co_return w.continue_as_new<Pass>();
+}
+
+// Only a destructor releases its lock.
+inline posthorn::flow<> visit(posthorn::workflow& w, Pass::Reader) {
+  struct lock {
+    ~lock() { of.send<Add>("toll"); }
+    posthorn::workflow& of;
+  } const held{w};
+  co_await w.sleep(std::chrono::hours{1});
+}
+
 inline posthorn::service service() {
   return posthorn::service("trips").shards(2).with(
       posthorn::workflow_kind<Pass, Tally>("trip", trip).update<Hold, Tally>().query<Look, Tally>(),
+      posthorn::workflow_kind<Pass, Tally>("relay", relay).query<Look, Tally>(),
+      posthorn::workflow_kind<Pass>("visit", visit),
       posthorn::activity<Add, Tally>(
           "toll", [](posthorn::activity_call&, Add::Reader, Tally::Builder out) { out.setCount(1); }));
 }

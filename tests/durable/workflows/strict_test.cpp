@@ -9,6 +9,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include <cstdlib>
+#include <optional>
 
 namespace strict_test {
 
@@ -28,7 +29,8 @@ struct shop : placement, world {
   void run(const workflow_code& body, std::int64_t input = 1) {
     code = std::make_shared<workflow_code>(body);
     const auto current = [this](workflow& w, Deposit::Reader in) { return (*code)(w, in); };
-    node.add(service("shop").strict(is_strict).with(kind_of(current).revision("card", 3)));
+    node.add(service("shop").strict(is_strict).with(
+        kind_of(current).revision("card", 3).update<Transfer, Balance>()));
     start(input);
     node.advance(30s);
   }
@@ -305,14 +307,16 @@ TEST_CASE_METHOD(shop, "clean-up code that never awaits a step is seen", "[stric
 TEST_CASE_METHOD(shop, "the signal of a loser goes to the new history, unless the code reads it",
                  "[strict]") {
   const bool reads = GENERATE(false, true);
-  run([reads](workflow& w, Deposit::Reader in) -> flow<Balance> {
+  const bool was_withdrawn = GENERATE(false, true);
+  run([reads, was_withdrawn](workflow& w, Deposit::Reader in) -> flow<Balance> {
     const auto early = w.signal<Remind>().within(1h);
     if (in.getAmount() == 0) {
       const auto got = co_await early;
       co_return amount(got ? 1 : 0);
     }
+    if (was_withdrawn) co_await w.any(early, w.sleep(1s));
     co_await w.race(early, w.sleep(1s));
-    co_await w.sleep(1min);
+    co_await w.sleep(45s);
     if (reads) co_await early;
     co_return w.continue_as_new<Deposit>();
   });
@@ -349,6 +353,58 @@ TEST_CASE_METHOD(shop, "a loser's signal that the code reads later is not report
   expect_no_mistake();
 }
 
+TEST_CASE_METHOD(shop, "a signal that loses a race after it has lost an `any` is seen", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto bid = w.signal<Remind>();
+    co_await w.any(bid, w.sleep(1s));
+    co_await w.race(bid, w.sleep(1s));
+    co_await w.sleep(1min);
+    co_return amount(0);
+  });
+  node.send<Remind>("run/1");
+  node.advance(2h);
+  expect_mistake("never reads signal 'Remind'");
+}
+
+TEST_CASE_METHOD(shop, "an update that the loser of a race has taken is seen", "[strict]") {
+  const std::string way = GENERATE("dropped", "kept", "in a group", "withdrawn before", "continues");
+  CAPTURE(way);
+  run([way](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    if (in.getAmount() == 0) co_return amount(0);
+    std::optional early = w.update<Transfer, Balance>();
+    if (way == "withdrawn before") co_await w.any(*early, w.sleep(1s));
+    if (way == "in a group") {
+      co_await w.race(w.any(*early, w.signal<Remind>()), w.sleep(1s));
+    } else {
+      co_await w.race(*early, w.sleep(1s));
+    }
+    if (way != "kept" && way != "continues") early.reset();
+    co_await w.sleep(1h);
+    if (way == "continues") co_return w.continue_as_new<Deposit>();
+    co_return amount(0);
+  });
+  auto bidder = node.probe("probe/2");
+  bidder.send<Transfer>("run/1");
+  node.advance(1min);
+  CHECK((stop_reason().empty() && warnings().empty()) == (way == "kept" || way == "continues"));
+  node.advance(2h);
+  expect_mistake("never reads update 'Transfer'");
+}
+
+TEST_CASE_METHOD(shop, "a loser's update that the code answers later is not reported", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto bid = w.update<Transfer, Balance>();
+    while (co_await w.race(bid, w.sleep(1s)) == 1) co_await w.sleep(1h);
+    bid.result().reply(amount(7));
+    co_return amount(0);
+  });
+  auto bidder = node.probe("probe/2");
+  bidder.send<Transfer>("run/1");
+  node.advance(2h);
+  CHECK(bidder.expect<Balance>()->getAmount() == 7);
+  expect_no_mistake();
+}
+
 TEST_CASE_METHOD(shop, "an option of a step that has started is seen", "[strict]") {
   const int which = GENERATE(0, 1, 2);
   run([which](workflow& w, Deposit::Reader) -> flow<Balance> {
@@ -373,11 +429,14 @@ TEST_CASE_METHOD(shop, "a withdrawn signal takes a new timeout", "[strict]") {
   expect_no_mistake();
 }
 
+struct seat_lock {
+  ~seat_lock() { of.send<Transfer>("seat/1", amount(1)); }
+  workflow& of;
+};
+constexpr unsigned line_of_unlock = __LINE__ - 3;
+
 flow<> hold_seat(workflow& w) {
-  struct release {
-    ~release() { of.send<Transfer>("seat/1", amount(1)); }
-    workflow& of;
-  } const at_end{w};
+  const seat_lock held{w};
   co_await w.sleep(1h);
 }
 
@@ -387,6 +446,108 @@ TEST_CASE_METHOD(shop, "a destructor's send in a loser that outlives the code is
     co_return amount(0);
   });
   expect_mistake("a destructor's send 'Transfer'");
+}
+
+struct locking_shop : shop {
+  void end_run() {
+    if (has_left_memory) node.advance(10min);
+    CHECK(warnings().empty());
+    terminates ? node.terminate_run("run/1") : node.cancel_run("run/1");
+    node.advance(1min);
+  }
+  [[nodiscard]] const char* last_state() const { return terminates ? "terminated" : "cancelled"; }
+  // A strict run ends, too.
+  void expect_dropped_send() {
+    CAPTURE(is_in_worker, is_strict, terminates, has_left_memory);
+    CHECK(field("state") == last_state());
+    CHECK_THAT(steps(), !ContainsSubstring("send"));
+    REQUIRE(warnings().size() == 1);
+    CHECK_THAT(warnings().front(),
+               ContainsSubstring("a destructor's send 'Transfer'" + at_line(line_of_unlock)) &&
+                   ContainsSubstring("`w.on_cancel`"));
+  }
+
+  const bool terminates = GENERATE(false, true);
+  const bool has_left_memory = GENERATE(false, true);
+};
+
+TEST_CASE_METHOD(locking_shop, "a destructor's send at a cancellation or termination is seen", "[strict]") {
+  const bool is_loser = GENERATE(false, true);
+  run([is_loser](workflow& w, Deposit::Reader) -> flow<Balance> {
+    // Neither compensation releases the lock.
+    w.on_failure<Transfer>("seat/2", amount(1));
+    w.on_failure<Deposit>("seat/1", amount(1));
+    if (is_loser) {
+      // A worker reads this history in several pages.
+      for (int count = 0; count < 100; ++count) co_await w.sleep(1ms);
+      co_await w.race(hold_seat(w), w.sleep(1s));
+      co_await w.sleep(1h);
+    } else {
+      co_await hold_seat(w);
+    }
+    co_return amount(0);
+  });
+  end_run();
+  expect_dropped_send();
+}
+
+TEST_CASE_METHOD(locking_shop, "a destructor's send is seen after other clean-up code", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto guard = w.on_cancel([&w]() -> flow<> { co_await w.sleep(1s); });
+    co_await hold_seat(w);
+    co_return amount(0);
+  });
+  end_run();
+  // A termination does not run the clean-up code, which might send the same message.
+  terminates ? expect_no_mistake(last_state()) : expect_dropped_send();
+}
+
+TEST_CASE_METHOD(locking_shop, "a destructor's send is not reported if the run cleans up", "[strict]") {
+  const int way = GENERATE(0, 1, 2);
+  run([way](workflow& w, Deposit::Reader) -> flow<Balance> {
+    cleanup_guard guard;
+    if (way == 0) {
+      guard = w.on_cancel([&w]() -> flow<> {
+        w.send<Transfer>("seat/1", amount(1));
+        co_return;
+      });
+    }
+    if (way == 1) w.on_failure<Transfer>("seat/1", amount(1));
+    if (way == 2) co_await w.ask<Deposit, Balance>("seat/1", 1s).undo_by<Transfer>("seat/1", amount(1));
+    co_await hold_seat(w);
+    co_return amount(0);
+  });
+  end_run();
+  expect_no_mistake(last_state());
+  if (!terminates) CHECK(digits() == 1);
+}
+
+TEST_CASE_METHOD(shop, "a destructor neither sends nor warns when its run leaves memory", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await hold_seat(w);
+    co_return amount(0);
+  });
+  node.advance(10min);
+  node.restart();
+  CHECK(steps() == "sleep:waiting");
+  node.advance(2h);
+  expect_no_mistake();
+  CHECK(digits() == 1);
+}
+
+TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a worker ends", "[strict]") {
+  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await hold_seat(w);
+    co_return amount(0);
+  });
+  node.advance(10min);
+  if (is_in_worker) stop_workers();
+  *code = [](workflow&, Deposit::Reader) -> flow<Balance> { throw std::runtime_error{"a bug"}; };
+  node.cancel_run("run/1");
+  node.advance(200ms);
+  expect_no_mistake("cancelled");
+  node.advance(10min);
+  CHECK(node.broker().problems().empty());
 }
 
 TEST_CASE_METHOD(shop, "a new guard gives 0 only to a run that has passed its place", "[strict]") {
