@@ -104,9 +104,19 @@ def rebalance_count(node):
 
 
 def kill_coordinators(node):
+    """Returns when all have restarted. The node answers before the kill takes effect, and refuses to kill an actor that is not running."""
+    api = door(node)
+
+    def wait_running(path, restarts_min):
+        def running():
+            shown = api.ask("GET", f"actors/show?path={path}")
+            return shown if shown["state"] == "running" and shown["restarts"] >= restarts_min else None
+        return poll(f"{path} runs after {restarts_min} restarts", running, DEADLINE, 0.005)["restarts"]
     for index in range(8):
         path = urllib.parse.quote(f"/vhosts/%2F/queues/amq.groups-{index}", safe="")
-        door(node).ask("POST", f"actors/kill?path={path}", None, 204)
+        restarts = wait_running(path, 0)
+        api.ask("POST", f"actors/kill?path={path}", None, 204)
+        wait_running(path, restarts + 1)
 
 
 def owners_after(events):
