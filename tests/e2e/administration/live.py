@@ -217,8 +217,11 @@ def test_health_and_queues_follow_what_clients_do(t):
         equal(first["all"]["a"]["may"], 7)
         for _ in range(5):
             channel.publish("", "c", b"x")
-        ready = seen.hear_until("c stands first", lambda m: m.get("order", [""])[0] == "c")
-        equal((ready["set"]["c"]["ready"], ready["set"]["c"]["published"]), (5, 5))
+        update = seen.hear_until("c stands first", lambda m: m.get("order", [""])[0] == "c")
+        # The node may sample the queue between two of the publishes.
+        while min(update["set"]["c"]["ready"], update["set"]["c"]["published"]) < 5:
+            update = seen.hear_until("c has more messages", lambda m: "c" in m.get("set", {}))
+        equal((update["set"]["c"]["ready"], update["set"]["c"]["published"]), (5, 5))
         seen.want("health", 2)
         health = seen.hear_until("health", lambda m: m["id"] == 2 and "all" in m)["all"]
         equal((health["published"], health["problems"]), (5, []))
