@@ -151,10 +151,10 @@ class _accepted(_end):
         except OSError:
             self.transport.abort()
             return
-        # The search holds up all relays, so it is skipped for the many attempts to reach a node that is down.
+        # The search is slow, and a cut makes the nodes dial dozens of times a second. On this thread, it would silence the other links.
         others = [each for each in self.owner.nodes if each is not self.target]
-        self.node = others[0] if len(others) == 1 else owner_of(self.transport.get_extra_info("peername")[1],
-                                                                self.transport.get_extra_info("sockname")[1], others)
+        ports = [self.transport.get_extra_info(name)[1] for name in ("peername", "sockname")]
+        self.node = others[0] if len(others) == 1 else await asyncio.to_thread(owner_of, *ports, others)
         self.other, other.other = other, self
         self.owner.ends |= {self, other}
         self.owner.connections += 1
