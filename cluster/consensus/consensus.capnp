@@ -40,6 +40,7 @@ struct RaftNote {  # raft_note
   echo @17 :UInt64;
   lacksStore @18 :Bool;
   mayHaveLostEntries @19 :Bool;
+  firstIndex @20 :UInt64;
 }
 
 # --- on disk ---

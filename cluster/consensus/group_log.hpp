@@ -106,6 +106,7 @@ struct raft_note {
   std::uint64_t offset = 0, size = 0;
   replica_set replicas{};
   std::string data{};
+  std::uint64_t first_index = 0;  // in a piece: where the leader's log begins; older versions send 0
   // The remaining fields are for journal groups. A leader sets `needed_from` to say which entries some
   // replica still needs; a follower sets the other fields in its response.
   std::uint64_t needed_from = 0;

@@ -110,6 +110,7 @@ void to_wire(const group_note& sent, wire::RaftNote::Builder to, wire_tail* tail
   to.setGranted(note.is_granted);
   to.setOffset(note.offset);
   to.setSize(note.size);
+  to.setFirstIndex(note.first_index);
   to.setNeededFrom(note.needed_from);
   to.setEcho(note.echo);
   to.setLacksStore(note.lacks_store);
@@ -133,6 +134,7 @@ group_note from_wire(wire::RaftNote::Reader from, store_id sender, std::string_v
                  .is_granted = from.getGranted(),
                  .offset = from.getOffset(),
                  .size = from.getSize(),
+                 .first_index = from.getFirstIndex(),
                  .needed_from = from.getNeededFrom(),
                  .echo = from.getEcho(),
                  .lacks_store = from.getLacksStore(),

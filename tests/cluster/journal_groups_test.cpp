@@ -268,6 +268,21 @@ TEST_CASE("a replica gets entries after a short absence, and a copy under load a
   CHECK(at.calms(3));
 }
 
+TEST_CASE("a replica behind a slow link keeps its copy, although the leader still offers a snapshot",
+          "[groups]") {
+  busy_group at{GENERATE(range(0U, 5U))};
+  at.load_interval = ms{50};
+  at.wipe(2);
+  at.hosts[2].send_delay = ms{GENERATE(30, 200)};
+  const auto& disk = at.hosts[2].disk;
+  REQUIRE(at.run_until(ms{60'000}, [&disk] { return disk.copy_count > 0; }));
+  const auto erase_count = disk.erase_count;
+  CHECK(at.confirmed_in(ms{30'000}) > 0);
+  CHECK(disk.erase_count == erase_count);
+  CHECK(disk.copy_count == 1);
+  CHECK(at.calms(3));
+}
+
 TEST_CASE("a group that adopts grows by copies, and only onto nodes that keep queues", "[groups]") {
   group_world at{1, 2};
   at.histories[at.first].adopted = at.hosts[0].disk.groups[at.first].values = {{"old", "old=message"}};
