@@ -197,12 +197,15 @@ for _language in LANGUAGES:
 def test_all_find_their_way_back(t):
     """Connections that are closed, a node that falls silent, and one that starts again; each program has a queue of its own."""
     node = t.node()
-    programs = {}
+    # A program gives up after 30 s, so none starts while another is still being compiled.
+    compiled = []
     for language in LANGUAGES:
         try:
-            programs[language.__name__] = running(t, language, node, "consume", language.__name__, 400, 30)
+            language(t)
+            compiled.append(language)
         except skip as reason:
             t.note(f"not {language.__name__}: {reason}")
+    programs = {each.__name__: running(t, each, node, "consume", each.__name__, 400, 30) for each in compiled}
 
     connection_of, lost = {}, set()
 
