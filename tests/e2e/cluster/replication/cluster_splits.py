@@ -251,8 +251,8 @@ def test_actors_are_recovered_from_one_replica(t):
 
     def voters():
         return [each["node"] for each in shards_of(group[0], "ledger")[0]["replicas"] if each["votes"] and each["lag"] == 0]
-    wait_for("three replicas have everything", voters, lambda now: len(now) == 3)
-    survivor, *lost = [each for each in group if each.name in voters()]
+    replicas = poll("three replicas have everything", lambda: len(now := voters()) == 3 and now, WITHIN)
+    survivor, *lost = [each for each in group if each.name in replicas]
     command = ("cluster", "recover", "ledger", "--actors", "--from", survivor.name)
     require("need no recovery" in survivor.posthorn(*command).stderr, "a sound shard is recovered")
     for each in lost:
