@@ -16,7 +16,16 @@ answer = collections.namedtuple("answer", "status body headers")
 
 
 def request(node, method, path, body=None, user=APP, headers=None):
-    """Bytes are sent as they are, and any other body as JSON."""
+    """Bytes are sent as they are, and any other body as JSON.
+
+    A test of one node expects no election. If a cluster stands for that node, the request is repeated until its shard has a leader."""
+    def attempt():
+        got = _request_once(node, method, path, body, user, headers)
+        return not (got.status == 503 and len(getattr(node, "all", ())) > 1 and "has no leader" in str(got.body)) and got
+    return poll(f"{method} {path} finds a leader", attempt, WITHIN)
+
+
+def _request_once(node, method, path, body, user, headers):
     login = {"Authorization": "Basic " + base64.b64encode(user.encode()).decode()} if user else {}
     client = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=WITHIN)
     try:

@@ -14,7 +14,11 @@ def admin(t, node, *arguments):
 
 
 def waiting(t, node, exchange, *arguments):
-    done = admin(t, node, "--json", "delayed", "list", exchange, *arguments)
+    """In a cluster that has just started, the exchange may have no leader yet."""
+    def listed():
+        done = admin(t, node, "--json", "delayed", "list", exchange, *arguments)
+        return "has no leader" not in done.stderr and done
+    done = poll(f"{exchange} has a leader", listed, 60)
     equal(done.returncode, 0, done.stderr)
     return json.loads(done.stdout)
 
