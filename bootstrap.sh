@@ -516,8 +516,33 @@ quietly() {
   fi
 }
 
+# remove_stale_pch DIR: removes the precompiled headers whose system headers have changed. Fails if there are none.
+#
+# The files of an updated package have old modification times, so Ninja misses the change. clang then refuses the precompiled header.
+remove_stale_pch() {
+  local dir=$1 pch status=1
+  local -a headers
+  while read -r pch; do
+    mapfile -t headers < <(ninja -C "$dir" -t deps "$pch" | sed -n 's|^ */|/|p')
+    if ((${#headers[@]} > 0)) && [[ -n $(find "${headers[@]}" -cnewer "$dir/$pch" -print -quit 2>/dev/null) ]]; then
+      rm "$dir/$pch" && status=0
+    fi
+  done < <(find "$dir/" -name '*.pch' -printf '%P\n')
+  return "$status"
+}
+
 # build DIR [TARGET...]
 build() {
+  local status=0
+  run_ninja "$@" || status=$?
+  # Only after a failed compilation: an update alone should not cost a full build.
+  if ((status != 1)) || ! remove_stale_pch "$1"; then return "$status"; fi
+  say 'System headers have changed since the last build; building again'
+  run_ninja "$@"
+}
+
+# run_ninja DIR [TARGET...]
+run_ninja() {
   local dir=$1
   shift
   # With huge pages for its heap, the compiler needs 9 % less CPU time.

@@ -30,6 +30,7 @@ stage_checks() {
   check 'changes to code are told from other changes' python3 tests/checks/code_changes.py --self-test
   check 'the check of optimized copies can fail' python3 tests/checks/hot_symbols.py --self-test
   check 'no failure of a stage is lost, in CI or in a continued run' tests/stages/self_test.sh
+  check 'a build recovers from an update of system headers' tests/checks/updated_headers.sh
   check 'pages and comments name files that exist' python3 tests/checks/paths.py
   check 'the check of named files can fail' python3 tests/checks/paths.py --self-test
   check 'no command or dependency asks a registry for our names' python3 tests/checks/registry_names.py
