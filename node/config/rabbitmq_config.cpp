@@ -1,5 +1,6 @@
 #include "node/config/rabbitmq_config.hpp"
 
+#include "base/readable_text.hpp"
 #include "base/saved_text.hpp"
 #include "base/typed_text.hpp"
 #include "node/config/rabbitmq_formation.hpp"
@@ -343,6 +344,8 @@ result<std::string> with_variables_expanded(std::string value, const variable_lo
     if (found == nullptr || *found == '\0')
       return refused(
           "the environment variable in its $(...) is not set: set it for this command, or write the value");
+    if (!is_utf8(found))
+      return refused("the environment variable in its $(...) is not UTF-8, which a TOML file requires");
     value.replace(at, end + 1 - at, found);
     at += std::string_view{found}.size();
   }
@@ -457,7 +460,8 @@ public:
         out += (out.empty() ? "[" : "\n[") + std::string{row.table} + "]\n";
         table = row.table;
       }
-      out += std::string{row.key} + " = " + found->second.value + "  # " + found->second.from + '\n';
+      out +=
+          std::string{row.key} + " = " + found->second.value + "  # " + one_line(found->second.from) + '\n';
     }
     return out;
   }

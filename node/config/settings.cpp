@@ -1,5 +1,6 @@
 #include "node/config/settings.hpp"
 
+#include "base/readable_text.hpp"
 #include "mailbox/kafka/topic_defaults.hpp"
 #include "node/config/added_settings.hpp"
 #include "node/config/login_setting.hpp"
@@ -200,11 +201,11 @@ void note_unused_settings(bool is_worker, effective_settings& effective) {
 
 std::string printed_line(std::string_view key, const std::string& value, const origin& from) {
   return padded(std::string{key} + " = " + value, 40) + "  # " +
-         (from.kind == origin_kind::built_in ? "default" : "from " + from.where) + '\n';
+         (from.kind == origin_kind::built_in ? "default" : "from " + one_line(from.where)) + '\n';
 }
 
 std::string printed_secret(std::string_view key, const origin& from) {
-  return "# " + std::string{key} + " is set in " + from.where + ", and not shown\n";
+  return "# " + std::string{key} + " is set in " + one_line(from.where) + ", and not shown\n";
 }
 
 std::string printed_added_settings(const settings& values) {

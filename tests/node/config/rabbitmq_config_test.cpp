@@ -152,6 +152,22 @@ TEST_CASE("a configuration that Windows has saved says the same", "[rabbitmq_con
             .amqp_channel_max == 9);
 }
 
+TEST_CASE("a control character in a key does not break the imported file", "[rabbitmq_config]") {
+  const auto toml = import_rabbitmq_config("listeners.tcp.a\x15z = 5673").value().toml;
+  CHECK(settings_of(toml).amqp_listen.port == 5673);
+  CHECK(toml.ends_with("# listeners.tcp.a?z\n"));
+}
+
+TEST_CASE("the import skips and reports a variable that is not UTF-8", "[rabbitmq_config]") {
+  const auto latin1 = [](const char*) { return "/caf\xE9"; };
+  const auto imported =
+      import_rabbitmq_config("channel_max = 9\nssl_options.cacertfile = $(CA)", {}, latin1).value();
+  CHECK(settings_of(imported.toml).amqp_channel_max == 9);
+  REQUIRE(imported.rest.size() == 1);
+  CHECK(imported.rest[0].key == "ssl_options.cacertfile");
+  CHECK(imported.rest[0].why.find("not UTF-8") != std::string::npos);
+}
+
 TEST_CASE("the older format of Erlang terms is recognised", "[rabbitmq_config]") {
   const auto refused =
       import_rabbitmq_config("%% -*- mode: erlang -*-\n[\n {rabbit, [{tcp_listeners, [5672]}]}\n].\n");

@@ -224,6 +224,19 @@ TEST_CASE("what --print-config prints is a configuration file that says the same
   CHECK(printed.find("# default") != std::string::npos);
 }
 
+TEST_CASE("a printed configuration is valid whatever the name of its source file", "[settings]") {
+  for (const auto* name : {"caf\xE9.toml", "two\nlines.toml", "a\x15z.toml"}) {
+    const auto loaded =
+        load_settings(nothing_set(), "amqp.channel_max = 9\nstomp.default_pass = \"s3cret\"\n", name).value();
+    const auto printed = print_config(loaded);
+    CAPTURE(printed);
+    CHECK(printed.find("# default_pass is set in ") != std::string::npos);
+    const auto again = load_settings(nothing_set(), printed, file_name);
+    REQUIRE(again.has_value());
+    CHECK(again->values.amqp_channel_max == 9);
+  }
+}
+
 TEST_CASE("changed settings are those that differ, and only log.level needs no restart", "[settings]") {
   const auto before = from_file("");
   const auto after = from_file("log.level = \"debug\"\namqp.listen = \"*:1\"\n");
