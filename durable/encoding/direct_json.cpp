@@ -9,6 +9,7 @@
 #include <cmath>
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <optional>
 
 // The parser's depth limit and the caller of the encoder bound the recursion.
@@ -195,6 +196,28 @@ bool decode_json_directly(capnp::StructSchema schema, std::string_view text, boo
   } catch (const kj::Exception&) {
     return false;  // A number is out of range, and the codec says so in its own words.
   }
+}
+
+void merge_repeated_keys(capnp::json::Value::Builder parsed) {
+  if (parsed.isArray()) {
+    for (const auto element : parsed.getArray()) merge_repeated_keys(element);
+  }
+  if (!parsed.isObject()) return;
+  auto members = parsed.getObject();
+  std::map<kj::StringPtr, capnp::uint> positions;
+  for (capnp::uint index = 0; index < members.size(); ++index) {
+    auto member = members[index];
+    merge_repeated_keys(member.getValue());
+    const auto [entry, is_new] =
+        positions.try_emplace(member.asReader().getName(), static_cast<capnp::uint>(positions.size()));
+    if (entry->second == index) continue;
+    if (is_new) members[entry->second].adoptName(member.disownName());
+    members[entry->second].adoptValue(member.disownValue());
+  }
+  if (positions.size() == members.size()) return;
+  auto merged = parsed.disownObject();
+  merged.truncate(static_cast<capnp::uint>(positions.size()));
+  parsed.adoptObject(kj::mv(merged));
 }
 
 std::string encode_json_directly(capnp::DynamicStruct::Reader value) {

@@ -4,6 +4,7 @@
 // Threads   pure functions.
 #pragma once
 
+#include <capnp/compat/json.capnp.h>
 #include <capnp/dynamic.h>
 #include <capnp/message.h>
 
@@ -16,6 +17,9 @@ namespace posthorn {
 // With `is_lenient`, unknown fields and null values are skipped.
 [[nodiscard]] bool decode_json_directly(capnp::StructSchema schema, std::string_view text, bool is_lenient,
                                         capnp::MessageBuilder& to);
+// Gives a repeated key its first position and its last value, as the direct decoder, JavaScript and Python do.
+// The codec would decode every value. The depth limit of its parser bounds the recursion.
+void merge_repeated_keys(capnp::json::Value::Builder parsed);
 // The caller has limited the nesting of the value.
 [[nodiscard]] std::string encode_json_directly(capnp::DynamicStruct::Reader value);
 

@@ -111,6 +111,7 @@ void decode_json_body(capnp::StructSchema schema, std::span<const std::byte> bod
     auto value = parsed.initRoot<capnp::JsonValue>();
     json.decodeRaw(kj::ArrayPtr<const char>{text.data(), text.size()}, value);
     keep_integers_exact(text, value, schema);
+    merge_repeated_keys(value);
     if (unknown == unknown_fields::ignore) hide_null_fields(value, schema);
     json.decode(value.asReader(), to.initRoot<capnp::DynamicStruct>(schema));
   } catch (const std::exception& e) {

@@ -34,7 +34,11 @@ void check_body(capnp::StructSchema schema, std::string_view text) {
   if (!decode_json_directly(schema, text, /*is_lenient=*/false, quick)) return;
   const capnp::JsonCodec codec;
   auto expected = general.initRoot<capnp::DynamicStruct>(schema);
-  codec.decode(kj::arrayPtr(text.data(), text.size()), expected);
+  capnp::MallocMessageBuilder tree;
+  auto parsed = tree.initRoot<capnp::JsonValue>();
+  codec.decodeRaw(kj::arrayPtr(text.data(), text.size()), parsed);
+  merge_repeated_keys(parsed);
+  codec.decode(parsed.asReader(), expected);
   expects(encode_json_directly(quick.getRoot<capnp::DynamicStruct>(schema).asReader()) ==
               codec.encode(expected.asReader(), capnp::Type{schema}).cStr(),
           "the direct conversion has the result of the codec");

@@ -106,6 +106,30 @@ TEST_CASE("the direct conversion of JSON has the results of the codec", "[manife
     CHECK_THROWS_WITH(flat(capnp::Schema::from<Folder>(), wrong), ContainsSubstring("not valid JSON"));
 }
 
+TEST_CASE("the last value of a repeated JSON key counts in a body of any size", "[manifest]") {
+  const auto schema = capnp::Schema::from<Folder>();
+  const std::string padding(GENERATE(0U, 20'000U), ' ');
+  const std::pair<const char*, const char*> cases[] = {
+      {R"({"isOpen":-4,"isOpen":false})", R"({"isOpen":false})"},
+      {R"({"title":null,"size":1,"title":"a","title":"b","isOpen":false})",
+       R"({"title":"b","size":1,"isOpen":false})"},
+      {R"({"parent":{"size":2},"parent":{"rows":[[256]],"rows":[[3]]}})", R"({"parent":{"rows":[[3]]}})"},
+      {R"({"size":"x","first":{"content":{"amount":5}},"size":9007199254740993})",
+       R"({"first":{"content":{"amount":5}},"size":"9007199254740993"})"},
+      {R"({"nobody":null,"owner":{},"nobody":null})", R"({"owner":{}})"}};
+  for (const auto& [repeated, plain] : cases) {
+    CAPTURE(repeated, padding.size());
+    CHECK(posthorn::json_body_of(schema, flat(schema, repeated + padding)) ==
+          posthorn::json_body_of(schema, flat(schema, plain)));
+  }
+  CHECK_THROWS_WITH(flat(schema, R"({"isOpen":false,"isOpen":-4})" + padding),
+                    ContainsSubstring("not valid JSON"));
+  const auto with_list = capnp::Schema::from<capnp::schema::Node::SourceInfo>();
+  CHECK(posthorn::json_body_of(
+            with_list, flat(with_list, R"({"members":[{"docComment":1,"docComment":"a"}]})" + padding)) ==
+        R"({"id":"0","members":[{"docComment":"a"}]})");
+}
+
 TEST_CASE("a loaded schema reads and writes the same bytes as the compiled one", "[manifest]") {
   const auto compiled = capnp::Schema::from<Folder>();
   const auto all = service_schemas::load(posthorn::workers::describe_schemas({&compiled, 1}).value());
