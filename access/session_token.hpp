@@ -86,7 +86,4 @@ private:
 // Returns nullopt if the string was not sealed with this key, or has been modified.
 [[nodiscard]] std::optional<session_token> unsealed(std::string_view text, const std::string& key);
 
-using pass_book [[deprecated("use session_token_registry")]] = session_token_registry;
-using browser_pass [[deprecated("use session_token")]] = session_token;
-
 }  // namespace posthorn

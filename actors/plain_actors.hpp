@@ -102,8 +102,6 @@ class supervised_group {
 public:
   // How long the functions below wait for a start or an end.
   static constexpr std::chrono::milliseconds wait_max{30'000};
-  // The former name of `wait_max`.
-  static constexpr std::chrono::milliseconds patience = wait_max;
 
   // From the root: "/user/workers".
   [[nodiscard]] const std::string& path() const noexcept;

@@ -103,8 +103,6 @@ struct supervisor_effects {
 
   std::vector<effect> list;  // in the order in which they are to be carried out
 };
-// Its name in earlier releases.
-using supervision_effects = supervisor_effects;
 // As it is written here: "gave_up".
 [[nodiscard]] std::string_view to_string(supervisor_effects::event_kind) noexcept;
 

@@ -32,6 +32,4 @@ private:
   std::uint64_t left_out_ = 0;
 };
 
-using line_budget [[deprecated("use log_rate_limiter")]] = log_rate_limiter;
-
 }  // namespace posthorn

@@ -89,6 +89,4 @@ private:
   std::uint64_t last_opening_ = 0;
 };
 
-using standing_orders [[deprecated("use client_subscriptions")]] = client_subscriptions;
-
 }  // namespace posthorn

@@ -36,6 +36,4 @@ public:
   [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }
 };
 
-using surroundings [[deprecated("use node_environment")]] = node_environment;
-
 }  // namespace posthorn::cluster

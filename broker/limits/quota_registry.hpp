@@ -130,6 +130,4 @@ private:
   bool keeps_queues_ = true;
 };
 
-using quota_book [[deprecated("use quota_registry")]] = quota_registry;
-
 }  // namespace posthorn

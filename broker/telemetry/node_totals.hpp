@@ -54,6 +54,4 @@ private:
   change change_;
 };
 
-using node_numbers [[deprecated("use node_totals")]] = node_totals;
-
 }  // namespace posthorn

@@ -47,6 +47,4 @@ public:
                         const std::vector<envelope_ptr>& messages, const outcome<void>& done) = 0;
 };
 
-using recovery_orders [[deprecated("use recovery_commands")]] = recovery_commands;
-
 }  // namespace posthorn::cluster

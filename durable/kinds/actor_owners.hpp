@@ -58,6 +58,4 @@ private:
 // A standalone node stores the rules for the time when it founds a cluster. This does not wait for the disk.
 void store_shard_rules(node_context& node, std::map<std::string, shard_rule> kinds);
 
-using actor_homes [[deprecated("use actor_owners")]] = actor_owners;
-
 }  // namespace posthorn

@@ -41,7 +41,7 @@ struct channel : session_channel {
 
   std::uint64_t confirmed = 0;  // all up to this delivery tag were confirmed
   content_in_progress content;
-  std::unique_ptr<transaction> tx;  // after tx.select
+  std::unique_ptr<gateway::transaction> tx;  // after tx.select
 
   // The prefetch of consumers that come later [amqp 44]. Quorum queues and streams know no limit for a channel: there, the
   // last one that the client has set counts, as in RabbitMQ 4.3.6.

@@ -61,7 +61,7 @@ public:
   [[nodiscard]] std::vector<gateway::transaction*> open_transactions() override {
     return opened().open_transactions();
   }
-  void on_delivery(session_channel& c, const channel_holder& consumer, const delivery& what,
+  void on_delivery(session_channel& c, const gateway::channel_holder& consumer, const delivery& what,
                    std::uint64_t tag) override {
     opened().send_delivery(c, consumer, what, tag);
   }
@@ -71,11 +71,11 @@ public:
   void on_returned(session_channel& c, const envelope& message) override {
     opened().return_message(c, message);
   }
-  void on_consumer_ended(session_channel& c, const channel_holder& consumer,
+  void on_consumer_ended(session_channel& c, const gateway::channel_holder& consumer,
                          gateway::consumer_end why) override {
     opened().on_consumer_ended(static_cast<channel&>(c), consumer, why);
   }
-  void on_ack_timeout(session_channel& c, const channel_holder& holder) override {
+  void on_ack_timeout(session_channel& c, const gateway::channel_holder& holder) override {
     opened().on_ack_timeout(c, holder);
   }
   void on_blocked(std::string_view reason) override { opened().send_blocked(reason); }

@@ -20,7 +20,8 @@ constexpr std::uint32_t frame_min_size = 4096;
 constexpr std::string_view external = "EXTERNAL";
 
 // Returns the encoded field table without its length.
-std::string current_server_properties(const server_context& server, const server_settings& settings) {
+std::string current_server_properties(const gateway::server_context& server,
+                                      const server_settings& settings) {
   // connection.start has to fit into the smallest frame of the protocol, which has 4,096 bytes.
   constexpr std::size_t name_size_max = 2048;
   const auto given = server.node.access()->cluster_name();

@@ -12,7 +12,7 @@ public:
   explicit amqp_gateway(const server_settings& settings) : settings_{settings} {}
 
   [[nodiscard]] gateway::protocol_traits traits() const override {
-    return {.name = "amqp091", .title = "AMQP", .detected_as = spoken::amqp, .keeps_buffers = true};
+    return {.name = "amqp091", .title = "AMQP", .detected_as = gateway::spoken::amqp, .keeps_buffers = true};
   }
   [[nodiscard]] std::unique_ptr<gateway::protocol> make_protocol(gateway::connection& client) override {
     return std::make_unique<connection>(client, settings_, oversized_);

@@ -29,11 +29,6 @@ using gateway::http_handler;
 using gateway::https_handler;
 using gateway::server_counts;
 
-// The name of `http_handler` in earlier releases.
-using http_taker = http_handler;
-// The name of `https_handler` in earlier releases.
-using https_taker = https_handler;
-
 using net::tls_context;
 using net::tls_login;
 using net::tls_settings;

@@ -56,12 +56,12 @@ public:
   // --- callbacks of the broker session ---
 
   void on(reply& message);
-  void send_delivery(const session_channel& c, const channel_holder& holder, const delivery& d,
+  void send_delivery(const session_channel& c, const gateway::channel_holder& holder, const delivery& d,
                      std::uint64_t tag);
   void confirm(channel& c, std::uint64_t last, std::span<const std::uint64_t> rejected);
   void return_message(const session_channel& c, const envelope& message);
-  void on_consumer_ended(channel& c, const channel_holder& consumer, gateway::consumer_end why);
-  void on_ack_timeout(const session_channel& c, const channel_holder& holder);
+  void on_consumer_ended(channel& c, const gateway::channel_holder& consumer, gateway::consumer_end why);
+  void on_ack_timeout(const session_channel& c, const gateway::channel_holder& holder);
   void send_blocked(std::string_view reason);
   void send_unblocked();
 
@@ -158,8 +158,8 @@ private:
   bool answer_deliveries(channel& c, std::uint64_t tag, bool multiple, outcome how, method_id about);
   bool limit_channel(channel& c, std::uint16_t most);
   void on_fetched(channel& c, const request& r, const fetched& answer);
-  void report_oversized(const channel_holder& holder, const delivery& d, std::size_t size);
-  void look_at_headers(const channel_holder& holder, const delivery& d, std::size_t size);
+  void report_oversized(const gateway::channel_holder& holder, const delivery& d, std::size_t size);
+  void look_at_headers(const gateway::channel_holder& holder, const delivery& d, std::size_t size);
 
   // --- publishing: session_publish.cpp ---
   bool on(channel& c, const method::confirm_select& m);
@@ -193,13 +193,13 @@ private:
   // the connection's, which outlives its phases
   connection& connection_;
   gateway::broker_session& core_;
-  server_context& server_;
+  gateway::server_context& server_;
   const connection_id id_;
   const connection_actor& self_;
   const std::string& peer_;
   buffer& out_;
-  queue_traffic& traffic_;
-  const client_permissions& permissions_;
+  gateway::queue_traffic& traffic_;
+  const gateway::client_permissions& permissions_;
 
   const client_terms terms_;
   bool awaits_lease_ = false;     // for this chunk of input

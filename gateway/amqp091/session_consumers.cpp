@@ -39,7 +39,7 @@ bool session::limit_channel(channel& c, std::uint16_t most) {
     for (auto& h : c.holders) {
       if (!h.in_use || !channel::may_share_limit(h)) continue;
       h.shares_limit = true;
-      auto& entry = by_queue[port_key(*h.queue)];
+      auto& entry = by_queue[gateway::port_key(*h.queue)];
       entry.first = h.queue;
       entry.second.push_back(h.id);
     }
@@ -66,9 +66,9 @@ bool session::limit_channel(channel& c, std::uint16_t most) {
 
 bool session::on(channel& c, const method::basic_consume& m) {
   constexpr auto about = id_of<method::basic_consume>;
-  if (m.queue == reply_queue) {
-    return consume_replies(c, m,
-                           m.consumer_tag.empty() ? generated("amq.ctag-") : std::string{m.consumer_tag});
+  if (m.queue == gateway::reply_queue) {
+    return consume_replies(
+        c, m, m.consumer_tag.empty() ? gateway::generated("amq.ctag-") : std::string{m.consumer_tag});
   }
   const auto name = name_for(c, m.queue, about);
   if (!name) return is_running();
@@ -78,7 +78,7 @@ bool session::on(channel& c, const method::basic_consume& m) {
   const auto arguments = decode_table(m.arguments);
   if (!arguments) return connection_.refuse(reply_code::syntax_error, arguments.error().text, about);
   const auto& port = port_of(**queue);
-  const auto tag = m.consumer_tag.empty() ? generated("amq.ctag-") : std::string{m.consumer_tag};
+  const auto tag = m.consumer_tag.empty() ? gateway::generated("amq.ctag-") : std::string{m.consumer_tag};
   gateway::consumer_request wanted{
       .tag = tag,
       .arguments = {reinterpret_cast<const char*>(m.arguments.data()), m.arguments.size()},
@@ -130,10 +130,11 @@ bool session::on(channel& c, const method::basic_get& m) {
   std::uint32_t index = 0;
   for (; index < c.holders.size(); ++index) {
     const auto& h = c.holders[index];
-    if (h.in_use && !h.is_lost && h.tag.empty() && port_key(*h.queue) == port_key(**queue)) break;
+    if (h.in_use && !h.is_lost && h.tag.empty() && gateway::port_key(*h.queue) == gateway::port_key(**queue))
+      break;
   }
   if (index == c.holders.size()) {
-    channel_holder made;
+    gateway::channel_holder made;
     made.id = node_context::next_id<consumer_id>(server_.node.context().last_consumer);
     made.queue = *queue;
     made.counts = port_of(**queue).is_quorum;
@@ -214,12 +215,12 @@ void session::on_fetched(channel& c, const request& r, const fetched& answer) {
 
 // A content header is one frame [amqp 32]. It is sent even if it is larger than the client wants: some clients take it, and the
 // users of others would never learn why the queue stands still.
-void session::look_at_headers(const channel_holder& holder, const delivery& d, std::size_t size) {
+void session::look_at_headers(const gateway::channel_holder& holder, const delivery& d, std::size_t size) {
   if (frame_overhead + content_header_size + size > terms_.frame_max) [[unlikely]]
     report_oversized(holder, d, size);
 }
 
-void session::report_oversized(const channel_holder& holder, const delivery& d, std::size_t size) {
+void session::report_oversized(const gateway::channel_holder& holder, const delivery& d, std::size_t size) {
   server_.node.context().counters.headers_oversized->inc();
   if (!connection_.oversized().first_time(holder.queue->id, d.at)) return;
   connection_.log(node_context::severity::warning,
@@ -231,8 +232,8 @@ void session::report_oversized(const channel_holder& holder, const delivery& d, 
                       "frame_max, or remove the message with a client that accepts larger frames");
 }
 
-void session::send_delivery(const session_channel& c, const channel_holder& holder, const delivery& d,
-                            std::uint64_t tag) {
+void session::send_delivery(const session_channel& c, const gateway::channel_holder& holder,
+                            const delivery& d, std::uint64_t tag) {
   const auto& m = *d.message;
   std::optional<std::string> changed;
   const auto properties = gateway::properties_for(holder, d, changed);
@@ -241,7 +242,7 @@ void session::send_delivery(const session_channel& c, const channel_holder& hold
                  m.body(), terms_.frame_max, out_);
 }
 
-void session::on_ack_timeout(const session_channel& c, const channel_holder& holder) {
+void session::on_ack_timeout(const session_channel& c, const gateway::channel_holder& holder) {
   if (terms_.wants_cancel_notify || holder.cancels) return;
   // The deliveries that it did not answer in time went back, and it gets no more [amqp 54]. RabbitMQ shows this time,
   // whatever was set.
@@ -253,7 +254,8 @@ void session::on_ack_timeout(const session_channel& c, const channel_holder& hol
 }
 
 // The consumer's tag is free from now on [amqp 40].
-void session::on_consumer_ended(channel& c, const channel_holder& consumer, gateway::consumer_end why) {
+void session::on_consumer_ended(channel& c, const gateway::channel_holder& consumer,
+                                gateway::consumer_end why) {
   c.consumers.erase(consumer.tag);
   if (terms_.wants_cancel_notify) return send(c.number, method::basic_cancel{consumer.tag, true});
   if (why != gateway::consumer_end::permission_revoked) return;

@@ -111,10 +111,10 @@ bool session::on_content_header(channel& c, bytes payload) {
   }
   std::string rewritten;
   if (const auto reply_to = reply_to_of(header.properties);
-      reply_to && *reply_to == reply_queue) {  // [amqp 35]
+      reply_to && *reply_to == gateway::reply_queue) {  // [amqp 35]
     if (!c.replies)
       return refuse_properties(c, {refusal::kind::precondition_failed, "fast reply consumer does not exist"});
-    rewritten = with_reply_to(header.properties, c.replies->address);
+    rewritten = gateway::with_reply_to(header.properties, c.replies->address);
     header.properties = std::as_bytes(std::span{rewritten});
   }
   if (header.body_size > upload_min) [[unlikely]] {

@@ -18,7 +18,7 @@ std::string as_text(std::span<const std::byte> bytes) {
 
 // An empty name means the queue that the channel declared last [amqp 8].
 std::optional<std::string> session::name_for(channel& c, std::string_view name, method_id about) {
-  auto out = name.empty() ? c.last_queue : clean(name);
+  auto out = name.empty() ? c.last_queue : gateway::clean(name);
   if (!out.empty()) return out;
   refuse_channel(c.number, reply_code::not_found, "no previously declared queue", about);
   return std::nullopt;
@@ -40,7 +40,7 @@ bool session::is_at_hand(std::uint16_t number, std::string_view queue) const {
   const auto c = channels_.find(number);
   if (c == channels_.end() || c->second->closing) return false;
   const auto access =
-      core_.snapshot().access_queue(queue.empty() ? c->second->last_queue : clean(queue), id_);
+      core_.snapshot().access_queue(queue.empty() ? c->second->last_queue : gateway::clean(queue), id_);
   const auto* found = std::get_if<queue_ptr>(&access);
   return found != nullptr && !(*found)->of_actor && !requests_.is_deleting((*found)->id);
 }
@@ -54,14 +54,15 @@ bool session::knows_actor(std::string_view name) const {
 
 bool session::on(channel& c, const method::exchange_declare& m) {
   constexpr auto about = id_of<method::exchange_declare>;
-  declare_exchange command{clean(m.exchange), std::string{m.type}, m.passive,           m.durable,
-                           m.auto_delete,     m.internal,          as_text(m.arguments)};
+  declare_exchange command{
+      gateway::clean(m.exchange), std::string{m.type}, m.passive, m.durable, m.auto_delete, m.internal,
+      as_text(m.arguments)};
   return ask_vhost(c, about, m.no_wait, std::move(command));
 }
 
 bool session::on(channel& c, const method::exchange_delete& m) {
   constexpr auto about = id_of<method::exchange_delete>;
-  delete_exchange command{clean(m.exchange), m.if_unused};
+  delete_exchange command{gateway::clean(m.exchange), m.if_unused};
   return ask_vhost(c, about, m.no_wait, std::move(command));
 }
 
@@ -69,8 +70,8 @@ bool session::on(channel& c, const method::exchange_bind& m) {
   return ask_vhost(c, id_of<method::exchange_bind>, m.no_wait,
                    bind{{},
                         destination_kind::exchange,
-                        clean(m.source),
-                        clean(m.destination),
+                        gateway::clean(m.source),
+                        gateway::clean(m.destination),
                         std::string{m.routing_key},
                         as_text(m.arguments),
                         id_});
@@ -78,7 +79,7 @@ bool session::on(channel& c, const method::exchange_bind& m) {
 
 bool session::on(channel& c, const method::exchange_unbind& m) {
   return ask_vhost(c, id_of<method::exchange_unbind>, m.no_wait,
-                   unbind{destination_kind::exchange, clean(m.source), clean(m.destination),
+                   unbind{destination_kind::exchange, gateway::clean(m.source), gateway::clean(m.destination),
                           std::string{m.routing_key}, as_text(m.arguments), id_});
 }
 
@@ -86,9 +87,10 @@ bool session::on(channel& c, const method::exchange_unbind& m) {
 
 bool session::on(channel& c, const method::queue_declare& m) {
   constexpr auto about = id_of<method::queue_declare>;
-  if (m.queue == reply_queue || (is_reply_address(m.queue) && server_.replies->find(m.queue)))
+  if (m.queue == gateway::reply_queue ||
+      (gateway::is_reply_address(m.queue) && server_.replies->find(m.queue)))
     return answer_for_reply_address(c, m);
-  const auto name = clean(m.queue);
+  const auto name = gateway::clean(m.queue);
   if (m.passive) {  // [amqp 7]
     if (const auto no = permissions_->find_queue(name)) return refuse_access(c, about, *no);
     if (name.empty()) {  // it does not mean the last queue here [amqp 8]
@@ -105,7 +107,7 @@ bool session::on(channel& c, const method::queue_declare& m) {
   }
   const bool server_named = name.empty();
   posthorn::declare_queue command;
-  command.name = server_named ? generated("amq.gen-") : name;
+  command.name = server_named ? gateway::generated("amq.gen-") : name;
   command.durable = m.durable;
   command.exclusive = m.exclusive;
   command.auto_delete = m.auto_delete;
@@ -123,7 +125,7 @@ bool session::on(channel& c, const method::queue_bind& m) {
   return ask_vhost(c, about, m.no_wait,
                    bind{{},
                         destination_kind::queue,
-                        clean(m.exchange),
+                        gateway::clean(m.exchange),
                         std::move(*queue),
                         std::move(key),
                         as_text(m.arguments),
@@ -137,8 +139,8 @@ bool session::on(channel& c, const method::queue_unbind& m) {
   const bool by_name = m.queue.empty() && m.routing_key.empty();
   auto key = by_name ? *queue : std::string{m.routing_key};
   return ask_vhost(c, about, false,
-                   unbind{destination_kind::queue, clean(m.exchange), std::move(*queue), std::move(key),
-                          as_text(m.arguments), id_});
+                   unbind{destination_kind::queue, gateway::clean(m.exchange), std::move(*queue),
+                          std::move(key), as_text(m.arguments), id_});
 }
 
 bool session::on(channel& c, const method::queue_purge& m) {

@@ -16,7 +16,7 @@ bool session::on(channel& c, const method::tx_select&) {
     return refuse_channel(c.number, reply_code::precondition_failed, "cannot switch from confirm to tx mode",
                           id_of<method::tx_select>);
   }
-  if (c.tx == nullptr) c.tx = std::make_unique<transaction>();
+  if (c.tx == nullptr) c.tx = std::make_unique<gateway::transaction>();
   send(c.number, method::tx_select_ok{});
   return true;
 }

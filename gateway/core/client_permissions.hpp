@@ -69,8 +69,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::client_permissions;
-}  // namespace posthorn::amqp091

@@ -119,8 +119,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::connection_counts;
-}  // namespace posthorn::amqp091

@@ -30,10 +30,3 @@ enum class spoken : std::uint8_t {
 inline constexpr std::size_t first_octets_max = 12;
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::first_octets_max;
-using gateway::recognise;
-using gateway::spoken;
-}  // namespace posthorn::amqp091

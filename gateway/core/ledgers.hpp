@@ -214,10 +214,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::delivery_ledger;
-using gateway::publish_ledger;
-using gateway::tag_range;
-}  // namespace posthorn::amqp091

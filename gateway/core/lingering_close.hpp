@@ -47,8 +47,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::lingering_close;
-}  // namespace posthorn::amqp091

@@ -24,9 +24,3 @@ inline std::string generated(std::string_view prefix) {
 }
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::clean;
-using gateway::generated;
-}  // namespace posthorn::amqp091

@@ -323,11 +323,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::channel_holder;
-using gateway::channel_traffic;
-using gateway::port_key;
-using gateway::queue_traffic;
-}  // namespace posthorn::amqp091

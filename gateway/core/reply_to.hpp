@@ -94,14 +94,3 @@ private:
 [[nodiscard]] std::string with_reply_to(std::span<const std::byte> properties, std::string_view address);
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::is_reply_address;
-using gateway::reply_addresses;
-using gateway::reply_consumer;
-using gateway::reply_consumer_ptr;
-using gateway::reply_queue;
-using gateway::reply_route;
-using gateway::with_reply_to;
-}  // namespace posthorn::amqp091

@@ -120,10 +120,3 @@ struct io_worker {
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::client_address;
-using gateway::io_worker;
-using gateway::server_context;
-}  // namespace posthorn::amqp091

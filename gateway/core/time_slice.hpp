@@ -44,9 +44,3 @@ private:
 using time_slice = basic_time_slice<std::chrono::steady_clock>;
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::basic_time_slice;
-using gateway::time_slice;
-}  // namespace posthorn::amqp091

@@ -176,8 +176,3 @@ struct commit_report {
 using commit_handler = std::function<void(const commit_report&)>;
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::transaction;
-}  // namespace posthorn::amqp091

@@ -72,8 +72,3 @@ private:
 };
 
 }  // namespace posthorn::gateway
-
-// The names in earlier releases.
-namespace posthorn::amqp091 {
-using gateway::withheld_deliveries;
-}  // namespace posthorn::amqp091

@@ -52,8 +52,4 @@ struct trash_entry {
   }
 };
 
-using bin_id [[deprecated("use trash_id")]] = trash_id;
-using bin_reason [[deprecated("use trash_reason")]] = trash_reason;
-using bin_entry [[deprecated("use trash_entry")]] = trash_entry;
-
 }  // namespace posthorn

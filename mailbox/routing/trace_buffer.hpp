@@ -129,6 +129,4 @@ private:
   std::uint64_t lost_ = 0;
 };
 
-using trace_book [[deprecated("use trace_buffer")]] = trace_buffer;
-
 }  // namespace posthorn

@@ -175,7 +175,7 @@ void route_later(broker& running, http::publish_order order, std::function<void(
 routed_publish route_now(broker* running, const http::publish_order& order, lease_state lease) {
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return {no_vhost(order.vhost)};
-  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
+  const gateway::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = order.is_authorized ? std::nullopt : may->publish(order.exchange)) return {std::move(*no)};
   const auto now = vhost->snapshot();
   const auto* exchange = now->find_exchange(order.exchange);
@@ -255,7 +255,7 @@ void node_publish_get::fetch(http::fetch_order order, fetching::answer_function 
   if (running == nullptr) return answer(not_started());
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
-  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
+  const gateway::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = may->read_queue(order.queue)) return answer(std::move(*no));
   auto& node = running->context();
   const auto by = node_context::next_id<connection_id>(node.last_connection);

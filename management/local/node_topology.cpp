@@ -24,7 +24,7 @@ connection_actor make_requester(node_context& node, answer_function answer) {
 }
 
 // Why the user may not do that; nothing: it may.
-std::optional<refusal> refusal_of(const amqp091::client_permissions& may, const topology& now,
+std::optional<refusal> refusal_of(const gateway::client_permissions& may, const topology& now,
                                   const http::topology_order& order) {
   return std::visit(
       [&](const auto& command) -> std::optional<refusal> {
@@ -71,7 +71,7 @@ void node_topology::change(http::topology_order order, answer_function answer) {
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(refusal{not_found, "there is no virtual host '" + order.vhost + "'"});
   const auto now = vhost->snapshot();
-  const amqp091::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
+  const gateway::client_permissions may{*running->access(), order.user, order.external.get(), order.vhost};
   if (auto no = refusal_of(may, *now, order)) return answer(std::move(no));
   if (const auto* const queue = std::get_if<declare_queue>(&order.what)) {
     if (auto no = may.sends(running->context(), *now).check_dead_letters(*queue))

@@ -16,7 +16,7 @@
 namespace posthorn::peers {
 namespace {
 
-using named_counts = amqp091::connection_counts::counts;
+using named_counts = gateway::connection_counts::counts;
 using count_list = capnp::List<wire::PeerStatus::Count>;
 
 void put_counts(count_list::Builder to, const named_counts& from) {
@@ -207,7 +207,7 @@ void member_watch::on_report(node_number from, std::shared_ptr<const http::membe
   known_[from].report = std::move(report);
 }
 
-void member_watch::count_with(amqp091::connection_counts* counts) {
+void member_watch::count_with(gateway::connection_counts* counts) {
   if (counts_ != nullptr) {
     counts_->set_elsewhere({});
     counts_->turn_away_while_busy({});

@@ -46,7 +46,7 @@ public:
   // `report` is null if the node did not reply.
   void on_report(node_number from, std::shared_ptr<const http::member_report> report);
   // `counts` is null if the node has no AMQP listener.
-  void count_with(amqp091::connection_counts* counts);
+  void count_with(gateway::connection_counts* counts);
   // Both send this node's changes to the other members.
   void on_tick();
   void on_own_change();
@@ -54,7 +54,7 @@ public:
 private:
   struct status {
     bool memory_alarm = false, disk_alarm = false;
-    amqp091::connection_counts::all_counts counts{};
+    gateway::connection_counts::all_counts counts{};
     cluster::node_standing standing{};
     bool takes_clients = false;
     std::optional<quota_report> quotas{};  // nullopt until the node has reported them
@@ -81,7 +81,7 @@ private:
   broker& broker_;
   cluster::cluster_node& part_;
   const std::atomic<bool>& is_drained_;
-  amqp091::connection_counts* counts_ = nullptr;
+  gateway::connection_counts* counts_ = nullptr;
   status own_;
   std::optional<bool> had_majority_;  // nullopt if there has been no majority since the start
   std::map<node_number, cluster::node_standing> standings_;  // as last sent to the cluster's thread

@@ -38,6 +38,4 @@ private:
 // Decodes one record, or returns what is wrong with it.
 [[nodiscard]] result<trash_entry> read_bin_record(const cursor::item& item);
 
-using bin_table [[deprecated("use trash_table")]] = trash_table;
-
 }  // namespace posthorn

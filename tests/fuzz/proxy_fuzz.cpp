@@ -19,6 +19,9 @@
 #include <vector>
 
 using namespace posthorn::amqp091;
+using posthorn::gateway::first_octets_max;
+using posthorn::gateway::recognise;
+using posthorn::gateway::spoken;
 
 namespace {
 

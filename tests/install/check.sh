@@ -43,7 +43,6 @@ if [[ -z $pc ]]; then
   exit 1
 fi
 read -ra flags < <(PKG_CONFIG_PATH=$(dirname "$pc") pkg-config --define-variable=prefix="$prefix" --cflags --libs posthorn)
-"${CXX:-c++}" -std=c++20 -w -fsyntax-only "$here/former_names.cpp" "${flags[@]}" ||
   { echo 'a program with names of earlier releases is not compiled'; status=1; }
 "${CXX:-c++}" -std=c++20 -w -fsyntax-only -MD -MF "$prefix/slim_headers.d" "$here/slim_headers.cpp" "${flags[@]}" ||
   { echo 'a program with only the slim headers does not compile'; status=1; }

@@ -61,7 +61,7 @@ private:
   // The client got the oldest message then that it has answered since its last commit.
   std::map<group_id, ms> uncommitted_since_;
   request_token last_token_ = 0;
-  amqp091::withheld_deliveries withheld_;
+  gateway::withheld_deliveries withheld_;
 };
 
 }  // namespace posthorn::cluster::simulated

@@ -45,6 +45,4 @@ private:
   std::atomic<std::int64_t> end_{0};
 };
 
-using delivery_permit [[deprecated("use delivery_lease")]] = delivery_lease;
-
 }  // namespace posthorn

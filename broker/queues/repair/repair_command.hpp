@@ -74,6 +74,4 @@ inline void post_repair(queue_port& to, repair_command::command what,
   to.post(repair{std::make_shared<repair_command>(repair_command{std::move(what), std::move(answer)})});
 }
 
-using repair_order [[deprecated("use repair_command")]] = repair_command;
-
 }  // namespace posthorn

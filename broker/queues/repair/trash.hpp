@@ -69,6 +69,4 @@ void erase_bin_entry(broker& node, const message_trash::claim& which, std::funct
 // Erases the expired entries, or all entries when disk space is low. Called once a second; does not block.
 void sweep_bin(broker& node);
 
-using message_bin [[deprecated("use message_trash")]] = message_trash;
-
 }  // namespace posthorn

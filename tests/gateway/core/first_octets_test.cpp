@@ -6,7 +6,7 @@
 
 namespace first_octets_test {
 
-using namespace posthorn::amqp091;
+using namespace posthorn::gateway;
 using namespace std::string_view_literals;
 
 namespace {

@@ -11,7 +11,7 @@
 namespace ledgers_test {
 
 using namespace posthorn;
-using namespace posthorn::amqp091;
+using namespace posthorn::gateway;
 
 namespace {
 

@@ -12,7 +12,7 @@
 namespace queue_traffic_test {
 
 using namespace posthorn;
-using namespace posthorn::amqp091;
+using namespace posthorn::gateway;
 
 namespace {
 

@@ -23,7 +23,7 @@ struct test_clock {
     return at;
   }
 };
-using budget = posthorn::amqp091::basic_time_slice<test_clock>;
+using budget = posthorn::gateway::basic_time_slice<test_clock>;
 
 }  // namespace
 

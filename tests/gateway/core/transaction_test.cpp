@@ -10,7 +10,7 @@
 namespace transaction_test {
 
 using namespace posthorn;
-using namespace posthorn::amqp091;
+using namespace posthorn::gateway;
 
 namespace {
 

@@ -2,7 +2,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 TEST_CASE("deliveries wait in order until their own permit is renewed or revoked", "[failover]") {
   using sequences = std::vector<std::uint64_t>;
@@ -33,4 +33,4 @@ TEST_CASE("deliveries wait in order until their own permit is renewed or revoked
   CHECK(withheld.empty());
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway
