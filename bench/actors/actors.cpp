@@ -2,8 +2,13 @@
 //
 // Everything runs in this one process, so each result includes the cost of the senders. The file also
 // compiles with the release 113004a, for comparisons: see bench/README.md.
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
 #include "counter.capnp.h"
-#include "posthorn/node.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "posthorn/events.hpp"
+#include "posthorn/slim/node.hpp"
+#include "posthorn/supervision.hpp"
 #if __has_include("durable/actor_registry.hpp")
 #include "durable/actor_registry.hpp"
 #else

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "bank.capnp.h"
-#include "posthorn/durable.hpp"
+#include "posthorn/slim/durable.hpp"
 
 #include <array>
 #include <cstdint>

@@ -1,7 +1,8 @@
 // An order pipeline of durable actors: an exchange, retries with back-off, dead letters. See README.md.
 #include "orders.capnp.h"
 
-#include <posthorn/node.hpp>
+#include <posthorn/events.hpp>
+#include <posthorn/slim/node.hpp>
 
 #include <CLI/CLI.hpp>
 

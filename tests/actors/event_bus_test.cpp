@@ -1,7 +1,10 @@
 // Events of the tree, as subscribers hear of them.
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
+#include "broker/node_context.hpp"
 #include "posthorn/events.hpp"
 
-#include "posthorn/node.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/broker/lab.hpp"
 #include "tests/broker/probed_broker.hpp"
 

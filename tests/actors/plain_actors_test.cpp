@@ -1,7 +1,8 @@
 // A program's own CAF actors under supervisors of the node.
+#include "actors/supervisor.hpp"
 #include "posthorn/supervision.hpp"
 
-#include "posthorn/node.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <caf/event_based_actor.hpp>

@@ -2,8 +2,9 @@
 // comes of it. For the tests of what a turn can do.
 #pragma once
 
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
-#include "posthorn/node.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,10 +1,11 @@
 // The actors of a node, reached from outside of it.
 #include "posthorn/remote.hpp"
+#include "broker/broker.hpp"
 
 #include "bank.capnp.h"
 #include "gateway/amqp091/server.hpp"
 #include "management/local/node_messages.hpp"
-#include "posthorn/node.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

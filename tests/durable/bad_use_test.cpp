@@ -1,8 +1,15 @@
 // Mistakes of programs, clients and bad disks: each ends in an error that says so, or in a dead letter with its reason. The
 // actor and the node go on, and nothing is lost without a trace.
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/node.hpp"
+#include "posthorn/events.hpp"
+#include "posthorn/slim/node.hpp"
+#include "posthorn/supervision.hpp"
 #include "tests/broker/probed_broker.hpp"
 
 #include <caf/event_based_actor.hpp>

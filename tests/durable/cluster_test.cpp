@@ -1,7 +1,13 @@
 // Two nodes of a cluster in one process, as programs use them. tests/e2e/cluster/replication/cluster_actors.py has what needs processes.
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
 #include "cluster/actors/actor_session.hpp"
-#include "posthorn/node.hpp"
+#include "cluster/cluster_node.hpp"
+#include "durable/state/history.hpp"
+#include "posthorn/events.hpp"
+#include "posthorn/slim/node.hpp"
+#include "posthorn/supervision.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <boost/asio/io_context.hpp>

@@ -1,9 +1,12 @@
 // Durable actors, as a program that uses the library sees them.
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
 #include "persist/store.hpp"
-#include "posthorn/node.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,7 +1,8 @@
 // The process ends at every point that a publish and a turn pass; the state that is found afterwards is that of before or
 // after, never between.
 #include "bank.capnp.h"
-#include "posthorn/node.hpp"
+#include "posthorn/events.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,7 +1,9 @@
-#include "posthorn/service.hpp"
+#include "posthorn/slim/service.hpp"
+#include "broker/broker.hpp"
+#include "posthorn/events.hpp"
 
-#include "posthorn/testing.hpp"
-#include "posthorn/workflow.hpp"
+#include "posthorn/slim/testing.hpp"
+#include "posthorn/slim/workflow_kind.hpp"
 #include "tests/broker/lab.hpp"
 
 #include <catch2/matchers/catch_matchers_string.hpp>

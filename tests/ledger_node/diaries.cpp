@@ -1,5 +1,6 @@
 #include "tests/ledger_node/diaries.hpp"
 
+#include "posthorn/slim/actor_map.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 

@@ -2,6 +2,6 @@
 // tests/e2e/storage/actor_markers.py uses them.
 #pragma once
 
-#include "posthorn/service.hpp"
+#include "posthorn/slim/service.hpp"
 
 [[nodiscard]] posthorn::service diary_service();

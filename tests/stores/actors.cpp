@@ -5,7 +5,10 @@
 //   stored_actors show DIR     a line for each thing that `make` has left
 #include "tests/stores/actors.capnp.h"
 
-#include <posthorn/node.hpp>
+#include <broker/broker.hpp>
+#include <durable/actor_registry.hpp>
+#include <posthorn/events.hpp>
+#include <posthorn/slim/node.hpp>
 
 #include <chrono>
 #include <cstdlib>

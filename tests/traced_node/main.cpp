@@ -4,7 +4,8 @@
 // "receipts". The workflow "booking" asks "show/s7", calls "card", sleeps, and asks again.
 //
 // It takes these options of posthornd: --amqp, --http, --data-dir and --otlp-endpoint.
-#include "posthorn/http.hpp"
+#include "posthorn/amqp.hpp"
+#include "posthorn/slim/http.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
 #include "tests/traced_node/traced.capnp.h"
 

@@ -4,12 +4,13 @@
 
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
+#include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
-#include "posthorn/durable.hpp"
+#include "posthorn/slim/durable.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

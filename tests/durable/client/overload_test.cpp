@@ -1,7 +1,9 @@
 // The deadlines of calls, and the calls that pass an alarm (docs/services/overload.md).
+#include "broker/broker.hpp"
 #include "durable/client/call_admission.hpp"
 #include "durable/client/client.hpp"
-#include "posthorn/answer.hpp"
+#include "mailbox/message/properties.hpp"
+#include "posthorn/slim/answer.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <utility>

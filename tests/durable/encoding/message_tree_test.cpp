@@ -1,10 +1,12 @@
 // A node can read again what it has written, however deep the messages are and however often readers look.
 #include "durable/encoding/message_tree.hpp"
 
+#include "broker/broker.hpp"
+#include "broker/node_context.hpp"
 #include "broker/queues/queue.hpp"
 #include "durable/actor_registry.hpp"
 #include "persist/store.hpp"
-#include "posthorn/testing.hpp"
+#include "posthorn/slim/testing.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,8 +1,11 @@
 // Durable actors as what exchanges lead to, and the exchanges and queues that a program declares.
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
-#include "posthorn/node.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

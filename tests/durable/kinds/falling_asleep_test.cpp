@@ -1,7 +1,8 @@
 // When a durable actor may fall asleep, in virtual time.
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
-#include "posthorn/testing.hpp"
+#include "posthorn/slim/testing.hpp"
 #include "tests/broker/journal/fake_journal.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,5 +1,9 @@
 // Routers over durable actors and queues, from all sides that can send to them.
-#include "posthorn/router.hpp"
+#include "posthorn/slim/router.hpp"
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
+#include "mailbox/message/properties.hpp"
+#include "posthorn/supervision.hpp"
 
 #include "durable/actor_registry.hpp"
 #include "tests/broker/lab.hpp"

@@ -1,4 +1,6 @@
 // An actor that sleeps with messages behaves like one that stays awake. Each test runs with both budgets.
+#include "broker/broker.hpp"
+#include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"

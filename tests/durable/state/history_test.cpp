@@ -1,7 +1,10 @@
 // The event journal that an actor may keep beside its state.
 #include "durable/state/history.hpp"
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
 #include "durable/encoding/equal_values.hpp"
 #include "persist/store.hpp"
+#include "posthorn/events.hpp"
 #include "tests/broker/lab.hpp"
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 #include "bank.capnp.h"
-#include "posthorn/testing.hpp"
+#include "broker/broker.hpp"
+#include "posthorn/slim/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

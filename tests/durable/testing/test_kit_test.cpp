@@ -1,7 +1,9 @@
 // The test kit, used as its users do; and what only it can show of the runtime: crashes at every point, under many orders
 // of events, and hours that pass in no time.
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
-#include "posthorn/testing.hpp"
+#include "mailbox/message/properties.hpp"
+#include "posthorn/slim/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,4 +1,5 @@
 // Timers that are not durable: of the value that keeps them, and of actors that set them.
+#include "actors/supervisor.hpp"
 #include "durable/timers/volatile_timers.hpp"
 #include "tests/broker/lab.hpp"
 

@@ -1,8 +1,12 @@
 // Turns that ask, start activities, go by the calendar, and belong to traces.
 #include "bank.capnp.h"
-#include "posthorn/node.hpp"
+#include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "mailbox/message/properties.hpp"
+#include "posthorn/slim/node.hpp"
 #include "posthorn/slim/service.hpp"
-#include "posthorn/testing.hpp"
+#include "posthorn/slim/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

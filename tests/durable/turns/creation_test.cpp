@@ -1,7 +1,10 @@
 // A new actor is created by the batch of its first turn.
 #include "bank.capnp.h"
-#include "posthorn/node.hpp"
-#include "posthorn/testing.hpp"
+#include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
+#include "posthorn/slim/node.hpp"
+#include "posthorn/slim/testing.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

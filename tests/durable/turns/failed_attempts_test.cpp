@@ -1,6 +1,7 @@
 #include "durable/turns/failed_attempts.hpp"
 
 #include "base/stack_trace.hpp"
+#include "broker/broker.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/turns/joined_reason.hpp"

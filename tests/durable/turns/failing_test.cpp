@@ -1,7 +1,10 @@
 // What becomes of messages whose turns fail, are unknown, or are given up: with virtual time.
+#include "actors/supervisor.hpp"
 #include "bank.capnp.h"
-#include "posthorn/node.hpp"
-#include "posthorn/testing.hpp"
+#include "broker/broker.hpp"
+#include "mailbox/message/properties.hpp"
+#include "posthorn/slim/node.hpp"
+#include "posthorn/slim/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

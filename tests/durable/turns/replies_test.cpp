@@ -1,7 +1,9 @@
 // Requests that always end: replies in a later turn, unwanted replies, failed activities, and idempotency keys.
+#include "broker/broker.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
+#include "mailbox/message/properties.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <catch2/generators/catch_generators.hpp>

@@ -1,7 +1,12 @@
 // Messages that a turn sets aside, and that come again.
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
+#include "durable/actor_registry.hpp"
+#include "durable/turns/actor_port.hpp"
 #include "mailbox/queue/mailbox.hpp"
+#include "posthorn/supervision.hpp"
 #include "tests/broker/lab.hpp"
 
 #include <utility>

@@ -10,9 +10,10 @@
 #include "durable/workers/node_side/stored_kinds.hpp"
 #include "durable/workers/worker_side/schema_description.hpp"
 #include "durable/workflows/run_turn.hpp"
-#include "posthorn/service.hpp"
+#include "posthorn/events.hpp"
+#include "posthorn/slim/service.hpp"
+#include "posthorn/slim/testing.hpp"
 #include "posthorn/slim/workflow_kind.hpp"
-#include "posthorn/testing.hpp"
 #include "tests/broker/lab.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

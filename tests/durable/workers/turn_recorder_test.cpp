@@ -6,8 +6,9 @@
 #include "base/random.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "durable/kinds/kind_hook.hpp"
+#include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/turn_player.hpp"
-#include "posthorn/testing.hpp"
+#include "posthorn/slim/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

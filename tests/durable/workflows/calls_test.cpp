@@ -1,4 +1,6 @@
 // The calls of workflows during an outage: back-off, cancellation and dead letters.
+#include "broker/broker.hpp"
+#include "broker/node_context.hpp"
 #include "durable/actor_registry.hpp"
 #include "tests/broker/queues/armed_site.hpp"
 #include "tests/durable/workflows/outage.hpp"

@@ -1,4 +1,5 @@
 // How runs end and are retried when children, compensations or receivers fail.
+#include "broker/broker.hpp"
 #include "tests/durable/workflows/outage.hpp"
 
 #include <catch2/generators/catch_generators.hpp>

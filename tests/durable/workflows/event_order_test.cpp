@@ -1,4 +1,5 @@
 // An outage changes when a run gets its events, but not their order.
+#include "broker/broker.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

@@ -1,5 +1,7 @@
 // Generated workflows give the same result through outages, and a strict one never gets another past.
 #include "base/random.hpp"
+#include "broker/broker.hpp"
+#include "durable/turns/turn.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

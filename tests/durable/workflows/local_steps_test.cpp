@@ -1,9 +1,11 @@
 // Local steps, undos, typed handles and the lifetime of results. tests/scenarios/ has the rules that all languages share.
+#include "broker/broker.hpp"
 #include "durable/activities/activity_threads.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
-#include "posthorn/node.hpp"
+#include "durable/turns/actor_port.hpp"
 #include "posthorn/slim/deploy_check.hpp"
+#include "posthorn/slim/node.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/persist/scratch.hpp"
 

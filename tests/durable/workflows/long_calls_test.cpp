@@ -1,4 +1,5 @@
 // The options, heartbeats and permits of single calls, in virtual time.
+#include "broker/broker.hpp"
 #include "mailbox/message/properties.hpp"
 #include "tests/durable/workflows/saga.hpp"
 

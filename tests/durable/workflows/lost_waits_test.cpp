@@ -1,4 +1,5 @@
 // After a loss of data, runs, calls and limits check their waits. The tests erase one side of a wait by hand.
+#include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "posthorn/slim/call_limits.hpp"
 #include "tests/durable/workflows/outage.hpp"

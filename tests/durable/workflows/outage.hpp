@@ -1,6 +1,7 @@
 // Workflows whose calls go to an outside system that can be down, or refuse them.
 #pragma once
 
+#include "broker/broker.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <map>

@@ -1,4 +1,5 @@
 // The life of a workflow's run: its start, compensations, cancellation, retry, changed code and retention.
+#include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "tests/durable/workflows/saga.hpp"
 

@@ -1,4 +1,5 @@
 // Searches and jobs through the C++ library.
+#include "broker/broker.hpp"
 #include "posthorn/slim/run_search.hpp"
 
 #include "broker/node_context.hpp"

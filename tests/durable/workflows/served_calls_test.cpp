@@ -1,4 +1,5 @@
 // A C++ activity in a worker. sdk/typescript/tests/activities.test.ts covers lost workers, limits and releases.
+#include "broker/broker.hpp"
 #include "durable/workers/protocol/item.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"

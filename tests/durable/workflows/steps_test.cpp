@@ -1,4 +1,5 @@
 // The steps of workflows, on a test node.
+#include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "tests/durable/workflows/saga.hpp"
 

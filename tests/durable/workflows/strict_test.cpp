@@ -1,4 +1,5 @@
 // Mistakes in C++ workflows stop a strict run, and are a warning in any other. Each case runs in the node and in a worker.
+#include "broker/broker.hpp"
 #include "durable/workers/protocol/item.hpp"
 #include "durable/workflows/value_layout.hpp"
 #include "posthorn/slim/deploy_check.hpp"
