@@ -1,4 +1,4 @@
-// A setting that a program adds to those of a node. Programs declare it with posthorn/slim/app_setting.hpp.
+// A setting that a program adds to those of a node. Programs declare it with posthorn/app_setting.hpp.
 //
 // Threads   plain values.
 #pragma once

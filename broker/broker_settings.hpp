@@ -1,4 +1,4 @@
-// The settings with which a node starts. posthorn/slim/ includes this header, so it must not include CAF.
+// The settings with which a node starts. posthorn/ includes this header, so it must not include CAF.
 #pragma once
 
 #include "access/password.hpp"

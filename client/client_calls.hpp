@@ -7,7 +7,7 @@
 // A call that has timed out counts against the limits while it is `sent`, because a buffer may still contain it.
 //
 // Threads   a plain value. Its owner passes in the time, and runs the completions.
-// Errors    `unreachable` if a call may have had its effect: see posthorn/slim/client.hpp.
+// Errors    `unreachable` if a call may have had its effect: see posthorn/client.hpp.
 #pragma once
 
 #include "base/result.hpp"

@@ -1,4 +1,4 @@
-// The code that a program adds to posthornd. posthorn/slim/run.cpp implements it for a service.
+// The code that a program adds to posthornd. posthorn/run.cpp implements it for a service.
 //
 // Threads   each function is called on the thread that has called `run_program`.
 #pragma once

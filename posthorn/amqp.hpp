@@ -13,7 +13,7 @@
 #include "gateway/core/protocol.hpp"
 #include "gateway/kafka/gateway.hpp"
 #include "gateway/mqtt/gateway.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 
 #include <algorithm>
 #include <memory>

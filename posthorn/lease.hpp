@@ -20,7 +20,7 @@
 #include "posthorn/standard.hpp"
 
 #include "durable/lease.capnp.h"
-#include "posthorn/slim/durable.hpp"
+#include "posthorn/durable.hpp"
 
 #include <algorithm>
 #include <chrono>

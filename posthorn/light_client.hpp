@@ -19,8 +19,8 @@
 #include "client/light_link.hpp"
 #include "client/light_settings.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
-#include "posthorn/slim/answer.hpp"
-#include "posthorn/slim/turn.hpp"
+#include "posthorn/answer.hpp"
+#include "posthorn/turn.hpp"
 
 #include <chrono>
 #include <exception>

@@ -14,8 +14,8 @@
 #include "posthorn/standard.hpp"
 
 #include "client/amqp_link.hpp"
-#include "posthorn/slim/answer.hpp"
-#include "posthorn/slim/turn.hpp"
+#include "posthorn/answer.hpp"
+#include "posthorn/turn.hpp"
 
 #include <chrono>
 #include <functional>

@@ -7,7 +7,7 @@
 #include "posthorn/standard.hpp"
 
 #include "client/worker_main.hpp"
-#include "posthorn/slim/service.hpp"
+#include "posthorn/service.hpp"
 
 namespace posthorn {
 

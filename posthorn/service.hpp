@@ -1,7 +1,88 @@
-// Services: posthorn/slim/service.hpp, together with CAF and the runtime's headers.
+// A service: kinds of durable actors and activities that share their shards, and are rolled out together.
+//
+//   node.add(posthorn::service("tickets").release(7).shards(24)
+//                .with(bookings().shard_by(posthorn::before_first('.')), shows(), charge_card()));
+//
+// Actors with equal shard keys are in the same shard, so a message between them is part of the turn's
+// transaction. See docs/services/shards.md.
+//
+// Ownership   a value, until it is added.
 #pragma once
 
 #include "posthorn/standard.hpp"
 
+#include "base/result.hpp"
 #include "posthorn/activity.hpp"
-#include "posthorn/slim/service.hpp"
+#include "posthorn/durable.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+// Kinds and activities that share their shards.
+class service {
+public:
+  // `name` is a word without '/', '%' or spaces.
+  explicit service(std::string name) { rule_.service = std::move(name); }
+  // Copies instead of moving, so that a named service stays usable after a setter has returned it.
+  service(const service&) = default;
+  // The same.
+  service& operator=(const service&) = default;
+
+  // The number of shards, from 1 to 256. It is fixed when the cluster first gets the service. Default: 12.
+  service&& shards(std::uint32_t count) {
+    rule_.count = count;
+    return std::move(*this);
+  }
+  // The number of replicas of each shard: 3, 5 or 7. It is fixed like the number of shards. Default: 3.
+  service&& replicas(std::uint32_t count) {
+    rule_.replicas = count;
+    return std::move(*this);
+  }
+  // A number that grows with each rollout. A shard moves to a newer release when a majority of its replicas
+  // runs one. Default: 0.
+  service&& release(std::uint32_t number) {
+    release_ = number;
+    return std::move(*this);
+  }
+  // A strict service stops a run whose code may give a wrong result. Any other logs a warning. See docs/services/strict.md.
+  // Default: true if POSTHORN_STRICT is 1.
+  service&& strict(bool is_strict = true) {
+    is_strict_ = is_strict;
+    return std::move(*this);
+  }
+  // Adds a hook around each turn, query, step and activity, and around the code of workflows. The first is the outermost.
+  service&& hook(posthorn::hook around) {
+    hooks_.push_back(std::move(around));
+    return std::move(*this);
+  }
+  // Adds kinds, activities and workflows.
+  template <class... Parts>
+  service&& with(const Parts&... parts) {
+    (add_to(parts_, parts), ...);
+    return std::move(*this);
+  }
+
+  // The definitions that `node::add` registers. Returns `refused` if the service is empty or a setting is invalid.
+  [[nodiscard]] result<std::vector<std::shared_ptr<const actor_kind>>> kinds() const;
+
+private:
+  shard_rule rule_{.count = 12};
+  std::uint32_t release_ = 0;
+  std::optional<bool> is_strict_;
+  std::vector<posthorn::hook> hooks_;
+  detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};
+};
+
+namespace detail {
+
+void add_to(additions& to, const service& all);
+
+}  // namespace detail
+
+}  // namespace posthorn

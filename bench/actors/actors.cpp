@@ -7,7 +7,7 @@
 #include "counter.capnp.h"
 #include "durable/turns/actor_port.hpp"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/supervision.hpp"
 #if __has_include("durable/actor_registry.hpp")
 #include "durable/actor_registry.hpp"

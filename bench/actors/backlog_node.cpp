@@ -3,9 +3,9 @@
 // `backlog_node serve` is a worker with the service `remote`. Each service has one shard, so that one leader holds a
 // whole backlog. Ids are hexadecimal, and have at least eight digits.
 #include "backlog.capnp.h"
+#include "posthorn/run.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/run.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <chrono>
 #include <cstdint>

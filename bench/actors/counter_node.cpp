@@ -6,7 +6,7 @@
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <cstdio>
 #include <cstdlib>

@@ -10,9 +10,9 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "durable/workflow.capnp.h"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/run_search.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/run_search.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <CLI/CLI.hpp>
 

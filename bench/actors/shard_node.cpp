@@ -4,7 +4,7 @@
 #include "counter.capnp.h"
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
-#include "posthorn/slim/durable.hpp"
+#include "posthorn/durable.hpp"
 
 #include <cstdint>
 #include <cstdlib>

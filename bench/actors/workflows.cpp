@@ -2,8 +2,8 @@
 //
 // Each measurement runs in a child process with a new store, and the two sides of a comparison alternate.
 #include "counter.capnp.h"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <CLI/CLI.hpp>
 

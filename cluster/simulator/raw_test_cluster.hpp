@@ -1,5 +1,5 @@
-// The untyped part of `test_cluster` (posthorn/slim/test_cluster.hpp): time, faults and programs. Nodes are
-// numbered from 1. posthorn/slim/ includes this header, so it must not include CAF.
+// The untyped part of `test_cluster` (posthorn/test_cluster.hpp): time, faults and programs. Nodes are
+// numbered from 1. posthorn/ includes this header, so it must not include CAF.
 //
 // Ownership   owns the nodes and their temporary directories.
 // Threads     one: nodes run only inside of its calls. A handler must not call it.

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "bank.capnp.h"
-#include "posthorn/slim/durable.hpp"
+#include "posthorn/durable.hpp"
 
 #include <array>
 #include <cstdint>

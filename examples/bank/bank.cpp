@@ -2,8 +2,8 @@
 #include "examples/bank/accounts.hpp"
 #include "examples/bank/clerk.hpp"
 #include "posthorn/amqp.hpp"
-#include "posthorn/slim/http.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/http.hpp"
+#include "posthorn/node.hpp"
 
 #include <capnp/dynamic.h>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "examples/bank/accounts.hpp"
-#include "posthorn/slim/answer.hpp"
+#include "posthorn/answer.hpp"
 
 #include <CLI/CLI.hpp>
 

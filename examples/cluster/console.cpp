@@ -1,8 +1,8 @@
 // One node of a cluster, whose actors are steered by lines that you type. See README.md.
 #include "console.capnp.h"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/http.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/http.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/supervision.hpp"
 
 #include <caf/event_based_actor.hpp>

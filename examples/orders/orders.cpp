@@ -2,7 +2,7 @@
 #include "orders.capnp.h"
 
 #include <posthorn/events.hpp>
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 
 #include <CLI/CLI.hpp>
 

@@ -1,7 +1,7 @@
 // Request and response: deadlines, an actor that asks others, an answer that takes its time. See README.md.
 #include "prices.capnp.h"
 
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 
 #include <CLI/CLI.hpp>
 

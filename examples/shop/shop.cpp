@@ -5,7 +5,7 @@
 //                             counts whether anything was lost, doubled or stuck
 #include "shop.capnp.h"
 
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 
 #include <fcntl.h>
 #include <signal.h>

@@ -4,7 +4,7 @@
 #include "broker/node_context.hpp"
 #include "posthorn/events.hpp"
 
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/broker/lab.hpp"
 #include "tests/broker/probed_broker.hpp"
 

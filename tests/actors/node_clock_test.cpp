@@ -2,7 +2,7 @@
 #include "actors/node_clock.hpp"
 
 #include "bank.capnp.h"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -2,7 +2,7 @@
 #include "actors/supervisor.hpp"
 #include "posthorn/supervision.hpp"
 
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <caf/event_based_actor.hpp>

@@ -4,7 +4,7 @@
 
 #include "actors/supervisor.hpp"
 #include "bank.capnp.h"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -30,7 +30,6 @@ LAYERS = {
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "node": ["config", "processes", "test_server"],
-    "posthorn": ["slim"],
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "types", "support", "states", "commands"],
 }
 # The children of each folder that has any. A layer is a child of "".

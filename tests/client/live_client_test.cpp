@@ -4,7 +4,7 @@
 #include "gateway/worker/gateway.hpp"
 #include "posthorn/posthorn.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/stored_states.hpp"
+#include "posthorn/stored_states.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -5,7 +5,7 @@
 #include "bank.capnp.h"
 #include "gateway/amqp091/server.hpp"
 #include "management/local/node_messages.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,15 +1,15 @@
-#include "posthorn/slim/client.hpp"
+#include "posthorn/client.hpp"
 
 #include "bank.capnp.h"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/worker/gateway.hpp"
+#include "posthorn/deploy_check.hpp"
+#include "posthorn/http.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/deploy_check.hpp"
-#include "posthorn/slim/http.hpp"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/stored_states.hpp"
-#include "posthorn/slim/tokens.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/stored_states.hpp"
+#include "posthorn/tokens.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

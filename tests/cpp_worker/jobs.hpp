@@ -1,9 +1,9 @@
 // The service of `cpp_worker jobs`. Its activities and its workflow misbehave on request.
 #pragma once
 
+#include "posthorn/activity.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/activity.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/cpp_worker/tally.capnp.h"
 
 #include <unistd.h>

@@ -1,9 +1,9 @@
 // The service of `cpp_worker trips`. A run has the step that its input names, and then adds up signals until an update.
 #pragma once
 
+#include "posthorn/activity.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/activity.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/cpp_worker/tally.capnp.h"
 
 namespace trips {

@@ -8,8 +8,8 @@
 
 #include <posthorn/amqp.hpp>
 #include <posthorn/events.hpp>
-#include <posthorn/slim/http.hpp>
-#include <posthorn/slim/node.hpp>
+#include <posthorn/http.hpp>
+#include <posthorn/node.hpp>
 #include <posthorn/supervision.hpp>
 
 #include <caf/all.hpp>

@@ -8,7 +8,7 @@
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/supervision.hpp"
 #include "tests/broker/probed_broker.hpp"
 

@@ -6,7 +6,7 @@
 #include "cluster/cluster_node.hpp"
 #include "durable/state/history.hpp"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/supervision.hpp"
 #include "tests/persist/scratch.hpp"
 

@@ -6,7 +6,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "persist/store.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -2,7 +2,7 @@
 // after, never between.
 #include "bank.capnp.h"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,7 +1,7 @@
 #include "posthorn/lease.hpp"
 
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

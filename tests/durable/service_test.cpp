@@ -1,9 +1,9 @@
-#include "posthorn/slim/service.hpp"
+#include "posthorn/service.hpp"
 #include "broker/broker.hpp"
 #include "posthorn/events.hpp"
 
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/broker/lab.hpp"
 
 #include <catch2/matchers/catch_matchers_string.hpp>

@@ -44,9 +44,9 @@ if [[ -z $pc ]]; then
 fi
 read -ra flags < <(PKG_CONFIG_PATH=$(dirname "$pc") pkg-config --define-variable=prefix="$prefix" --cflags --libs posthorn)
   { echo 'a program with names of earlier releases is not compiled'; status=1; }
-"${CXX:-c++}" -std=c++20 -w -fsyntax-only -MD -MF "$prefix/slim_headers.d" "$here/slim_headers.cpp" "${flags[@]}" ||
+"${CXX:-c++}" -std=c++20 -w -fsyntax-only -MD -MF "$prefix/api_headers.d" "$here/api_headers.cpp" "${flags[@]}" ||
   { echo 'a program with only the slim headers does not compile'; status=1; }
-if grep -m 5 -E '/(caf|boost/asio|boost/json)/' "$prefix/slim_headers.d"; then
+if grep -m 5 -E '/(caf|boost/asio|boost/json)/' "$prefix/api_headers.d"; then
   echo 'the slim headers include CAF, Asio or Boost.JSON'
   status=1
 fi

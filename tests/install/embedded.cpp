@@ -5,7 +5,7 @@
 #include <posthorn/amqp.hpp>
 #include <posthorn/amqp10.hpp>
 #include <posthorn/light_client.hpp>
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 #include <posthorn/supervision.hpp>
 #include <posthorn/workers.hpp>
 #include <posthorn/zmtp.hpp>

@@ -1,5 +1,5 @@
 // A program of somebody else's: it finds Posthorn with pkg-config alone, and has plain CAF actors and a durable one.
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 #include <posthorn/supervision.hpp>
 
 #include "mailbox/envelope.capnp.h"

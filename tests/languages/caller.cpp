@@ -3,7 +3,7 @@
 // usage: caller LANGUAGE HANDLER
 #include "relay.capnp.h"
 
-#include "posthorn/slim/client.hpp"
+#include "posthorn/client.hpp"
 
 #include <iostream>
 

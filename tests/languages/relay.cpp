@@ -5,10 +5,10 @@
 #include "relay.capnp.h"
 
 #include "posthorn/amqp.hpp"
+#include "posthorn/http.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/slim/http.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
 #include "posthorn/workers.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <unistd.h>
 

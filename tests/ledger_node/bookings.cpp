@@ -1,6 +1,6 @@
 #include "tests/ledger_node/bookings.hpp"
 
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <thread>

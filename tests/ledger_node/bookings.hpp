@@ -1,7 +1,7 @@
 // The service that tests/e2e/cluster/replication/cluster_workflows.py audits.
 #pragma once
 
-#include "posthorn/slim/service.hpp"
+#include "posthorn/service.hpp"
 
 #include <cstdint>
 

@@ -1,7 +1,7 @@
 #include "tests/ledger_node/diaries.hpp"
 
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <cstdlib>

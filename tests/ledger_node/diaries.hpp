@@ -2,6 +2,6 @@
 // tests/e2e/storage/actor_markers.py uses them.
 #pragma once
 
-#include "posthorn/slim/service.hpp"
+#include "posthorn/service.hpp"
 
 [[nodiscard]] posthorn::service diary_service();

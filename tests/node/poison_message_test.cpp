@@ -2,7 +2,7 @@
 #include "bank.capnp.h"
 #include "persist/lmdb/crash_record.hpp"
 #include "persist/lmdb/fatal_signals.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

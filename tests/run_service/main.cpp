@@ -1,8 +1,8 @@
 // A service that uses every option of `posthorn::run`. Its replies show the settings, and its hooks print a line.
 #include "greeter.capnp.h"
 
-#include <posthorn/slim/node.hpp>
-#include <posthorn/slim/run.hpp>
+#include <posthorn/node.hpp>
+#include <posthorn/run.hpp>
 
 #include <iostream>
 #include <sstream>

@@ -1,11 +1,11 @@
 // A service that throws each kind of exception in each place where a program's code runs. It prints a line before each.
 #include "posthorn/events.hpp"
 #include "posthorn/light_client.hpp"
+#include "posthorn/node.hpp"
 #include "posthorn/remote.hpp"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/run.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/run.hpp"
 #include "posthorn/supervision.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/run_service/thrower.capnp.h"
 
 #include <capnp/compat/json.h>

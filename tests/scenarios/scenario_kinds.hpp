@@ -3,9 +3,9 @@
 
 #include "bank.capnp.h"
 #include "base/json_text.hpp"
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/durable.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/durable.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 
 #include <cctype>

@@ -1,8 +1,8 @@
 // Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
 #include "broker/broker.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
-#include "posthorn/slim/service.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/service.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/scenarios/scenario_kinds.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

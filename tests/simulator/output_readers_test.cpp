@@ -8,8 +8,8 @@
 // the values of its failed attempts before it stores them. tests/client/live_client_test.cpp has their retraction.
 #include "bank.capnp.h"
 #include "cluster/succession/successions.hpp"
-#include "posthorn/slim/test_cluster.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/test_cluster.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulator/seeded_runs.hpp"

@@ -1,7 +1,7 @@
 // Services with a bug that only faults reveal. A storm of `test_cluster` finds it, and its seed replays it.
 #include "bank.capnp.h"
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/test_cluster.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/test_cluster.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>

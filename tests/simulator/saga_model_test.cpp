@@ -1,6 +1,6 @@
 // Generated workflows go through generated histories, and a ledger checks their effects: tests/README.md.
-#include "posthorn/slim/test_cluster.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/test_cluster.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 #include "tests/simulator/saga_messages.hpp"
 

@@ -3,7 +3,7 @@
 
 #include "bank.capnp.h"
 #include "base/random.hpp"
-#include "posthorn/slim/workflow.hpp"
+#include "posthorn/workflow.hpp"
 
 #include <string>
 #include <vector>

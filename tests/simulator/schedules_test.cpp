@@ -1,7 +1,7 @@
-#include "posthorn/slim/schedules.hpp"
+#include "posthorn/schedules.hpp"
 #include "bank.capnp.h"
-#include "posthorn/slim/test_cluster.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/test_cluster.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

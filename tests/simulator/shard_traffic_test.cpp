@@ -1,8 +1,8 @@
 // Tests the messages between many shards at once, and counts the Raft commits of workflow steps within one.
 #include "bank.capnp.h"
 #include "cluster/simulator/program_cluster.hpp"
-#include "posthorn/slim/test_cluster.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/test_cluster.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

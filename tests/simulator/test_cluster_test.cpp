@@ -1,5 +1,5 @@
 // `test_cluster` as a user sees it: faults, upgrades and wrong use. The program's fake file system is not in use.
-#include "posthorn/slim/test_cluster.hpp"
+#include "posthorn/test_cluster.hpp"
 #include "bank.capnp.h"
 
 #include <catch2/catch_test_macros.hpp>

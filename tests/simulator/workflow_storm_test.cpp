@@ -1,7 +1,7 @@
 // A sharded workflow with a compensation goes through a storm of `test_cluster`, and a rollout of changed code.
 #include "bank.capnp.h"
-#include "posthorn/slim/test_cluster.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/test_cluster.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/simulator/lasting_faults.hpp"
 #include "tests/simulator/seeded_runs.hpp"
 

@@ -8,7 +8,7 @@
 #include <broker/broker.hpp>
 #include <durable/actor_registry.hpp>
 #include <posthorn/events.hpp>
-#include <posthorn/slim/node.hpp>
+#include <posthorn/node.hpp>
 
 #include <chrono>
 #include <cstdlib>

@@ -6,8 +6,8 @@
 // With IN_WORKER=1, the code runs in a worker: tests/simulated_worker/.
 #include "tests/stores/actors.capnp.h"
 
-#include <posthorn/slim/testing.hpp>
-#include <posthorn/slim/workflow_kind.hpp>
+#include <posthorn/testing.hpp>
+#include <posthorn/workflow_kind.hpp>
 
 #include <fstream>
 #include <iostream>

@@ -2,9 +2,9 @@
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "node/daemon.hpp"
-#include "posthorn/slim/activity.hpp"
-#include "posthorn/slim/durable.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/activity.hpp"
+#include "posthorn/durable.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/theatre_node/theatre.capnp.h"
 
 #include <chrono>

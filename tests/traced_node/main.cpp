@@ -5,8 +5,8 @@
 //
 // It takes these options of posthornd: --amqp, --http, --data-dir and --otlp-endpoint.
 #include "posthorn/amqp.hpp"
-#include "posthorn/slim/http.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/http.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/traced_node/traced.capnp.h"
 
 #include <csignal>

@@ -1,6 +1,6 @@
 // The node's own code throws in the middle of the messages of durable actors. tests/e2e/resilience/exceptions.py has the other mailboxes.
 #include "bank.capnp.h"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/broker/queues/armed_site.hpp"
 
 #include <catch2/catch_test_macros.hpp>

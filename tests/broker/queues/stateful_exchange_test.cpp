@@ -10,7 +10,7 @@
 #include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
-#include "posthorn/slim/durable.hpp"
+#include "posthorn/durable.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,7 +1,7 @@
 // Code that crashes or hangs in the process of a real node.
 #include "bank.capnp.h"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

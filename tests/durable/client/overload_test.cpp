@@ -3,7 +3,7 @@
 #include "durable/client/call_admission.hpp"
 #include "durable/client/client.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/answer.hpp"
+#include "posthorn/answer.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <utility>

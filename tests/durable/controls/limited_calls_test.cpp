@@ -1,6 +1,6 @@
 // Call limits with C++ activities and with external workers, and the leases of a node.
 #include "durable/controls/limits/held_leases.hpp"
-#include "posthorn/slim/call_limits.hpp"
+#include "posthorn/call_limits.hpp"
 #include "tests/durable/workflows/outage.hpp"
 
 namespace limited_calls_test {

@@ -6,7 +6,7 @@
 #include "broker/queues/queue.hpp"
 #include "durable/actor_registry.hpp"
 #include "persist/store.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -5,7 +5,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/turns/actor_port.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

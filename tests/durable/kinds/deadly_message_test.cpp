@@ -1,6 +1,6 @@
 // A message over whose handler the node dies is tried again, and not for ever.
 #include "bank.capnp.h"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

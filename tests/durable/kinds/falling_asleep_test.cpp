@@ -2,7 +2,7 @@
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/broker/journal/fake_journal.hpp"
 
 #include <catch2/catch_test_macros.hpp>

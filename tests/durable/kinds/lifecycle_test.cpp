@@ -4,8 +4,8 @@
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/mailbox/printed_result.hpp"
 
 #include <catch2/catch_test_macros.hpp>

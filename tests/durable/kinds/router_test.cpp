@@ -1,5 +1,5 @@
 // Routers over durable actors and queues, from all sides that can send to them.
-#include "posthorn/slim/router.hpp"
+#include "posthorn/router.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/broker.hpp"
 #include "mailbox/message/properties.hpp"

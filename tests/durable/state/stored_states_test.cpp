@@ -1,15 +1,15 @@
 // Lists, revisions of the change feed, exports, imports, migrations and the check of states, on a test node.
-#include "posthorn/slim/stored_states.hpp"
+#include "posthorn/stored_states.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/field_table.hpp"
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/deploy_check.hpp"
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/deploy_check.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/mailbox/printed_result.hpp"
 #include "tests/persist/scratch.hpp"
 

@@ -1,6 +1,6 @@
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

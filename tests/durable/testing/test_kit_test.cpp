@@ -3,7 +3,7 @@
 #include "actors/supervisor.hpp"
 #include "bank.capnp.h"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -4,9 +4,9 @@
 #include "durable/actor_registry.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/service.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/service.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

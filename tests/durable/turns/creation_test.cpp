@@ -3,8 +3,8 @@
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/turns/actor_port.hpp"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -3,8 +3,8 @@
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/node.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/node.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

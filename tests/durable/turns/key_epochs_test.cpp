@@ -1,7 +1,7 @@
 // The idempotency keys of turns, through crashes, restores and sleep.
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/catch_test_macros.hpp>

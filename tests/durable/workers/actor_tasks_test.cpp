@@ -6,9 +6,9 @@
 #include "durable/state/actor_line.hpp"
 #include "durable/workers/protocol/item.hpp"
 #include "mailbox/message/properties.hpp"
-#include "posthorn/slim/actor_map.hpp"
-#include "posthorn/slim/stored_states.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/actor_map.hpp"
+#include "posthorn/stored_states.hpp"
+#include "posthorn/testing.hpp"
 #include "tests/mailbox/printed_result.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

@@ -1,8 +1,8 @@
 // Tests the reports of failing C++ code, in the node and in a worker.
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/persist/crashed_process.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

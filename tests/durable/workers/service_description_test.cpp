@@ -11,9 +11,9 @@
 #include "durable/workers/worker_side/schema_description.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "posthorn/events.hpp"
-#include "posthorn/slim/service.hpp"
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/service.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/broker/lab.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

@@ -8,7 +8,7 @@
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/turn_player.hpp"
-#include "posthorn/slim/testing.hpp"
+#include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,5 +1,5 @@
 // Signal handlers, conditions, delays, codes of errors and hooks in C++. tests/scenarios/ has the rules that all languages share.
-#include "posthorn/slim/service.hpp"
+#include "posthorn/service.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 namespace conditions_test {

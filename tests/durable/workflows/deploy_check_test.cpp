@@ -1,5 +1,5 @@
 // The export of histories, the check before a deploy, and the typed requests to runs.
-#include "posthorn/slim/deploy_check.hpp"
+#include "posthorn/deploy_check.hpp"
 #include "durable/workflows/export_format.hpp"
 #include "tests/durable/workflows/saga.hpp"
 

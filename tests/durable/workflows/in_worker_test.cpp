@@ -1,6 +1,6 @@
 // These cases arise only for C++ workflows in a worker. IN_WORKER=1 runs the other tests of workflows there, too.
 #include "durable/workers/protocol/item.hpp"
-#include "posthorn/slim/deploy_check.hpp"
+#include "posthorn/deploy_check.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

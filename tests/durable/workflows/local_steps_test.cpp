@@ -4,8 +4,8 @@
 #include "durable/actor_registry.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/actor_port.hpp"
-#include "posthorn/slim/deploy_check.hpp"
-#include "posthorn/slim/node.hpp"
+#include "posthorn/deploy_check.hpp"
+#include "posthorn/node.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/persist/scratch.hpp"
 

@@ -1,7 +1,7 @@
 // After a loss of data, runs, calls and limits check their waits. The tests erase one side of a wait by hand.
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
-#include "posthorn/slim/call_limits.hpp"
+#include "posthorn/call_limits.hpp"
 #include "tests/durable/workflows/outage.hpp"
 
 #include <catch2/generators/catch_generators.hpp>

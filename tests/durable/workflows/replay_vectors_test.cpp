@@ -1,7 +1,7 @@
 // Plays the vectors of tests/replay/README.md through an execution.
 #include "bank.capnp.h"
 #include "base/json_parse.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "replay_folder.hpp"
 
 #include <boost/json.hpp>

@@ -3,8 +3,8 @@
 
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <boost/json/parse.hpp>
 

@@ -1,6 +1,6 @@
 // Searches and jobs through the C++ library.
 #include "broker/broker.hpp"
-#include "posthorn/slim/run_search.hpp"
+#include "posthorn/run_search.hpp"
 
 #include "broker/node_context.hpp"
 #include "durable/turns/run_indexing.hpp"

@@ -2,7 +2,7 @@
 #include "broker/broker.hpp"
 #include "durable/workers/protocol/item.hpp"
 #include "durable/workflows/value_layout.hpp"
-#include "posthorn/slim/deploy_check.hpp"
+#include "posthorn/deploy_check.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 

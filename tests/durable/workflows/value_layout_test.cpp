@@ -3,7 +3,7 @@
 #include "bank.capnp.h"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/value_digest.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/workflow_kind.hpp"
 
 #include <capnp/schema-loader.h>
 #include <catch2/catch_test_macros.hpp>

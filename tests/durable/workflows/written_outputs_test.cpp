@@ -1,9 +1,9 @@
 // The calls that write outputs and read users, on a test node.
 #include "bank.capnp.h"
-#include "posthorn/slim/stored_states.hpp"
-#include "posthorn/slim/testing.hpp"
-#include "posthorn/slim/tokens.hpp"
-#include "posthorn/slim/workflow_kind.hpp"
+#include "posthorn/stored_states.hpp"
+#include "posthorn/testing.hpp"
+#include "posthorn/tokens.hpp"
+#include "posthorn/workflow_kind.hpp"
 #include "tests/mailbox/printed_result.hpp"
 
 #include <catch2/catch_test_macros.hpp>

@@ -78,7 +78,7 @@ def test_gcc_12_gets_a_note_and_a_new_service_gets_clang(t):
     environment = {**os.environ, **library_variables(t)}
     require("CXX=clang++ meson setup" in t.posthorn("new", f"{t.directory}/shop").stdout, "`posthorn new` does not choose clang++")
     done = subprocess.run("g++-12 -std=c++20 -Wall -Werror -fsyntax-only -xc++ - $(pkg-config --cflags posthorn)", shell=True, env=environment,
-                          input="#include <posthorn/slim/workflow_kind.hpp>", capture_output=True, text=True, check=False)
+                          input="#include <posthorn/workflow_kind.hpp>", capture_output=True, text=True, check=False)
     require(done.returncode == 0 and "captures by value, a ?: operator" in done.stderr, done.stderr)
 
 

@@ -2,8 +2,8 @@
 #include "tally.capnp.h"
 
 #include <actors/durable/history.hpp>  // a path of an earlier release
-#include <posthorn/slim/node.hpp>
-#include <posthorn/slim/run.hpp>
+#include <posthorn/node.hpp>
+#include <posthorn/run.hpp>
 
 #include <chrono>
 #include <cstdint>
