@@ -1,30 +1,47 @@
-"""The node of an earlier release. A test that takes the second parameter `older` gets one, and belongs to the kind `upgrades`."""
+"""The programs of the latest release. A test that takes the second parameter `older` gets them, and belongs to the kind `upgrades`."""
+import contextlib
 import inspect
 import os
-import re
-import subprocess
+from typing import Any
 
-from harness import skip
+from harness import poll, skip
 
 
-def _numbers(version):
-    return tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
+def _has_all_features(node: Any) -> bool:
+    """A new cluster of 0.5.0 rejects this request with 400 until its members have agreed on their protocol."""
+    with contextlib.suppress(AssertionError):
+        return "there is no kind" in str(node.api("GET", "states/count?kind=none", status=404))
+    return False
 
 
 class OlderRelease:
-    def __init__(self, program):
+    """The release may report the same version as this tree, so only a node's `binary` says which of the two it runs."""
+
+    def __init__(self, program: str) -> None:
         self.program = os.path.abspath(program)
-        self.version = _numbers(subprocess.run([self.program, "--version"], capture_output=True, text=True, check=True).stdout)
 
-    def is_before(self, version):
-        """The release 0.2.0 reports 0.1.0."""
-        return self.version < _numbers(version)
-
-    def ledger_node(self):
+    def ledger_node(self) -> str:
         program = os.path.normpath(os.path.join(self.program, "../../tests/ledger_node/ledger_node"))
         if not os.path.exists(program):
             raise skip("needs --older-node in a build directory that also has the program ledger_node")
         return program
+
+    def found(self, group: Any, program: str | None = None) -> None:
+        """Starts a new cluster with the release's posthornd, or with another of its programs."""
+        for node in group:
+            node.binary = program or self.program
+        group.start()
+        poll("all members have the features of their release", lambda: all(map(_has_all_features, group)), 60)
+
+    def start_mixed(self, group: Any, *staying: Any, program: str | None = None) -> None:
+        """Founds the cluster with the release, and upgrades all members but `staying` to the programs that they had before.
+
+        A cluster that this tree's nodes have founded admits no member of the release.
+        """
+        upgraded = {node: node.binary for node in group if node not in staying}
+        self.found(group, program)
+        for node, binary in upgraded.items():
+            upgrade(group.t, group, node, binary)
 
 
 def _parameter(test):

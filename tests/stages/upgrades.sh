@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# The stages that run nodes of earlier releases beside this tree's. Read by tests/stages.sh.
+# The stages that run nodes of the latest release beside this tree's. Read by tests/stages.sh.
 
-# The releases that can form a cluster, the latest first.
-readonly cluster_releases=(33774bc7 45b50b7f 113004a)
+# 0.5.0. An older cluster upgrades through it.
+readonly upgraded_release=4b591413
 readonly release_programs=(node/posthornd tests/ledger_node/ledger_node)
 
 # build_release COMMIT DIR: leaves the programs of that commit in DIR. They are built without optimization, in half the time.
@@ -31,21 +31,17 @@ find_release() {
 }
 
 stage_upgrades() {
-  local commit older_node status=0
+  local older_node
   install_tree
   build_sdk
-  for commit in "${cluster_releases[@]}"; do
-    find_release "$commit"
-    say "Upgrades from $commit"
-    schedule upgrades --older-node "$older_node" || status=$?
-  done
-  return "$status"
+  find_release "$upgraded_release"
+  schedule upgrades --older-node "$older_node"
 }
 
 stage_week() {
   local older_node
   install_tree
   build_sdk
-  find_release "${cluster_releases[0]}"
+  find_release "$upgraded_release"
   schedule cluster_bad_week.the_books_stay_exact --older-node "$older_node" --rounds "${WEEK_MINUTES:-60}" --jobs 1 --times /dev/null
 }

@@ -231,13 +231,11 @@ def test_every_member_lists_and_restarts_the_links_of_the_cluster(t):
 
 def test_links_are_listed_beside_a_member_of_an_older_release(t, older):
     new, old = group = cluster(t, 2, start=False)
-    old.binary = older.program
-    group.start()
+    older.start_mixed(group, old)
     done = new.posthorn("links", "--json")
     equal((done.stdout, done.stderr), ("[]\n", ""))
     new.api("DELETE", "shovels/vhost/%2F/missing/restart", status=404)
-    if not older.is_before("0.3.0"):
-        shovel = {"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
-        old.api("PUT", "parameters/shovel/%2F/s", {"value": shovel}, 201)
-        for node in group:
-            poll(f"{node} lists the shovel", lambda node=node: [each["state"] for each in node.api("GET", "shovels")] == ["running"], 60)
+    shovel = {"src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to"}
+    old.api("PUT", "parameters/shovel/%2F/s", {"value": shovel}, 201)
+    for node in group:
+        poll(f"{node} lists the shovel", lambda node=node: [each["state"] for each in node.api("GET", "shovels")] == ["running"], 60)

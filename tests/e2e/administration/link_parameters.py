@@ -75,35 +75,12 @@ def test_a_new_cluster_activates_the_links_of_its_definitions(t):
     equal(activity(group[1]), (True, True))
 
 
-def upgrade_with_inactive_links(t, group):
-    one, _, three = group
-    too_early = "is not available until all members of the cluster are upgraded"
-    equal(ask(one, "PUT", PATH, {"value": SHOVEL}, 400)["reason"], f"shovel {too_early}")
-    equal(ask(one, "PUT", "policies/%2F/p", POLICY, 400)["reason"], f"federation {too_early}")
-    with one.connect() as connection, closes(406, f"PRECONDITION_FAILED - {TYPE} {too_early}"):
-        connection.channel().exchange("x", TYPE, arguments={"x-max-hops": typed("l", 1)})
-    equal(["upgraded" in each for each in ask(one, "POST", "definitions?report=true", FILE)["warnings"]], [True, True])
-    equal(activity(one), (False, False))
-    ask(three, "POST", "definitions", {**FILE, "vhosts": [{"name": "/", "description": "The older node rewrites the record."}]})
-    upgrade(t, group, three)
-    probe = {"parameters": [{"vhost": "/", "component": "federation-upstream-set", "name": "none", "value": []}]}
-    poll("links are enabled", lambda: not ask(three, "POST", "definitions?report=true", probe)["warnings"], WITHIN)
-    equal([activity(each) for each in group], [(False, False)] * 3)
-    require("federation by policy 'p' is inactive" in log_of(three), "the log names it")
-    ask(three, "POST", "definitions", ask(three, "GET", "definitions"))
-
-
-def test_links_stay_active_or_inactive_through_an_upgrade(t, older):
-    """[link 10]"""
+def test_links_stay_active_through_an_upgrade(t, older):
     _, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
-    if older.is_before("0.3.0"):
-        upgrade_with_inactive_links(t, group)
-    else:
-        equal(ask(three, "POST", "definitions?report=true", FILE)["warnings"], [])
-        equal(activity(three), (True, True))
-        upgrade(t, group, three)
+    older.start_mixed(group, three)
+    equal(ask(three, "POST", "definitions?report=true", FILE)["warnings"], [])
+    equal(activity(three), (True, True))
+    upgrade(t, group, three)
     poll("the links are active", lambda: [activity(each) for each in group] == [(True, True)] * 3, WITHIN)
 
 

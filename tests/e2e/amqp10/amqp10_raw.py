@@ -15,7 +15,7 @@ import time
 import uuid
 
 from amqp10_wire import composite, decode, encode, encoded, make, message, parsed
-from harness import equal, poll, require
+from harness import equal, require
 
 WITHIN = 30.0
 AMQP_HEADER, SASL_HEADER = b"AMQP\0\1\0\0", b"AMQP\3\1\0\0"
@@ -139,17 +139,6 @@ class connection:
 
 def connect(port, **arguments):
     return connection(port).open(**arguments)
-
-
-def ready(node):
-    """A new cluster accepts AMQP 1.0 a moment after it has formed."""
-    def accepts():
-        with contextlib.suppress(ended, ConnectionError):
-            connect(node.port).session().connection.close()
-            return True
-        return False
-    poll("the node accepts AMQP 1.0", accepts, WITHIN)
-    return node
 
 
 class session:

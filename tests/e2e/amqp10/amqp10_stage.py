@@ -9,7 +9,7 @@ import uuid
 
 import rabbitmq_peer
 from amqp10_proton import proton_driver
-from amqp10_raw import WITHIN, bodies, ended, ends, ready, terminus
+from amqp10_raw import WITHIN, bodies, ended, ends, terminus
 from amqp10_rhea import rhea_driver
 from amqp10_wire import described, make, message, parsed
 from harness import equal, require, skip
@@ -91,7 +91,7 @@ def scenario(steps, options=()):
     def test(t):
         if t.suite.peer and not t.suite.options.rabbitmq:
             raise skip("--peer also needs --rabbitmq")
-        node = rabbitmq_peer.shared(t) if t.suite.peer else ready(t.node(options=["--password-hash", "sha256", *options]))
+        node = rabbitmq_peer.shared(t) if t.suite.peer else t.node(options=["--password-hash", "sha256", *options])
         names = ["proton", "rhea"] + ["rhea-websocket"] * (not t.suite.peer)  # RabbitMQ's open-source edition has no AMQP over WebSocket.
         vhosts = [add_vhost(t, node, name) for name in names]
         proton, rhea = drivers(t)

@@ -2,7 +2,7 @@
 import amqp10_raw
 import amqp10_scenarios
 import replicas
-from amqp10_raw import SERIALS, bodies, ready
+from amqp10_raw import SERIALS, bodies
 from amqp10_scenarios import expect_samples, publish_samples
 from amqp10_stage import DURABLE, add_vhost, drivers, stage
 from amqp10_wire import message
@@ -92,7 +92,7 @@ def serials_wrap_and_echo_is_exact(node, name):
 def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
     """[amqp10 1] [amqp10 4] [amqp10 5] [amqp10 6]"""
     group = cluster(t, 3)
-    doomed, *survivors = map(ready, group)
+    doomed, *survivors = group
     parts = {"raw": serials_wrap_and_echo_is_exact(survivors[0], "raw")}
     for driver in drivers(t):
         for node in survivors:  # One of them becomes the leader.
@@ -118,7 +118,7 @@ def test_the_scenarios_hold_when_queues_are_on_another_node(t):
     group[0].listed = []  # It founds the cluster.
     group[1].options += ["--cluster-keeps-queues", "false"]
     group.start()
-    front, both = ready(group[1]), drivers(t)
+    front, both = group[1], drivers(t)
     for name, test in vars(amqp10_scenarios).items():
         if name.startswith("test_") and "idle_timeouts" not in name:
             stage(t, front, t.random.choice(both), add_vhost(t, front, name)).play(test.__wrapped__)

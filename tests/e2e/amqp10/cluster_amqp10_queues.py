@@ -1,7 +1,7 @@
 """AMQP 1.0's credit and outcomes at queues of other nodes."""
 import replicas
 from amqp10_queues import SETTLED, UNSETTLED, available, fill, from_first, in_an_hour, modify_in_transaction, numbered
-from amqp10_raw import bodies, connect, ends, ready
+from amqp10_raw import bodies, connect
 from cluster_harness import cluster
 from harness import equal, poll
 from older_release import upgrade
@@ -26,7 +26,7 @@ def is_active(receiver):
 def test_proxies_pass_on_credit_that_is_lowered_and_reasons(t):
     """[amqp10 2] [amqp10 5] [amqp10 6]"""
     owner, other, _ = group = cluster(t, 3)
-    one = connect(ready(other).port).session()
+    one = connect(other.port).session()
     for name, queue in (("a", classic(owner, "a", **FULL)), ("b", fill(one, replicated(group, "b", **FULL), [b"fills it"]))):
         equal(one.sender(queue).send(b"too many").error.info, {"queue": name, "reason": "maxlen"})
     sources = (classic(owner, "c"), classic(owner, "d"), replicated(group, "e"), replicated(group, "f", "stream"))
@@ -56,7 +56,7 @@ def test_proxies_pass_on_credit_that_is_lowered_and_reasons(t):
 def test_credit_drains_and_modifications_survive_a_failover(t):
     """[amqp10 4] [amqp10 6] [amqp10 13]"""
     leader, other, _ = group = cluster(t, 3)
-    one = connect(ready(other).port).session()
+    one = connect(other.port).session()
     queue, stream, changed = replicated(group, "q"), replicated(group, "s", "stream"), replicated(group, "changed")
     browsed, single = replicated(group, "browsed"), replicated(group, "single", **{"x-single-active-consumer": True})
     for each in (queue, stream, browsed):
@@ -64,7 +64,7 @@ def test_credit_drains_and_modifications_survive_a_failover(t):
     receivers = [one.receiver(each, credit=5) for each in (queue, from_first(stream), {"address": browsed, "distribution_mode": "copy"})]
     equal([bodies(each.take(2)) for each in receivers], [numbered(0, 2)] * 3)
     equal(one.receiver(queue).drain(), [])
-    active, waiting = connect(ready(leader).port).session().receiver(single, credit=1), one.receiver(single, credit=1)
+    active, waiting = connect(leader.port).session().receiver(single, credit=1), one.receiver(single, credit=1)
     equal((is_active(active), is_active(waiting)), (True, False))
     modifier = one.receiver(fill(one, changed, numbered(0, 4)))
     taken = modifier.drain()
@@ -82,32 +82,23 @@ def test_credit_drains_and_modifications_survive_a_failover(t):
         node.terminate(60)
     group.start()
     poll("the queue has a leader", lambda: replicas.leader_of(group, "changed"), 60)
-    again = connect(ready(leader).port).session().receiver(changed).drain()
+    again = connect(leader.port).session().receiver(changed).drain()
     equal({got.body: got.annotations["x-opt-when"] for got in again}, {b"1": "before", b"3": "meanwhile"})
 
 
 def test_amqp10_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
-    queue = replicated(group, "q")
-    binding = ("POST", "bindings/%2F/e/amq.direct/q/q", {"arguments": {"x-selector": "AMQP(p.subject = 'a')"}})
-    if older.is_before("0.3.0"):
-        with ends("close", text="upgraded"):
-            connect(one.port).session()
-        refused = one.api(*binding, 400)
-        equal("upgraded" in refused["reason"], True, refused)
-    else:
-        one.api(*binding, 201)
-        other = replicated(group, "other")
-        with one.connect() as connection:
-            connection.channel().publish("", "other", b"mixed")
-        equal(connect(ready(three).port).session().receiver(other, credit=1).one().body, b"mixed")
+    older.start_mixed(group, three)
+    queue, other = replicated(group, "q"), replicated(group, "other")
+    one.api("POST", "bindings/%2F/e/amq.direct/q/q", {"arguments": {"x-selector": "AMQP(p.subject = 'a')"}}, 201)
+    with one.connect() as connection:
+        connection.channel().publish("", "other", b"mixed")
+    equal(connect(three.port).session().receiver(other, credit=1).one().body, b"mixed")
     with three.connect() as connection:
         channel = connection.channel()
         channel.consume("q")
         channel.publish("", "q", b"requeued")
         channel.deliveries(1)
     upgrade(t, group, three)
-    got = connect(ready(three).port).session().receiver(queue, credit=1).one()
+    got = connect(three.port).session().receiver(queue, credit=1).one()
     equal((got.body, got.header.delivery_count), (b"requeued", 1))

@@ -1,7 +1,7 @@
 """AMQP 1.0 subscriptions and temporary destinations on three nodes."""
 import replicas
 from amqp10_addresses import VOLATILE, selector, send_all, session_of
-from amqp10_raw import ends, ready
+from amqp10_raw import ends
 from amqp10_subscriptions import durable
 from cluster_harness import cluster
 from harness import equal
@@ -10,7 +10,7 @@ from harness import equal
 def test_a_subscription_keeps_its_one_consumer_through_a_failover(t):
     """[amqp10 10] [amqp10 14]"""
     group = cluster(t, 3)
-    mq1, mq2, mq3 = map(ready, group)
+    mq1, mq2, mq3 = group
     queue = "/queues/" + replicas.declare(group, "amqp10-durable-shop:s", mq1)
     one, twin = session_of(mq2, container_id="shop"), session_of(mq3, container_id="shop")
     shown = twin.manage("GET", queue)[1]

@@ -19,7 +19,7 @@ from week_load import Load
 from week_monitor import MEMORY_LIMIT, PATIENCE, Monitor
 from week_shop import SERVICES, Shop
 
-OLDER_SDK = "33774bc7"
+OLDER_SDK = "4b591413"
 OPTIONS = ("--password-hash", "sha256", "--memory-high-watermark", str(MEMORY_LIMIT), "--memory-messages-max", "16MiB", "--memory-publishes-max", "8MiB")
 SHORT_FAULTS = (week_faults.rollback, week_faults.killed_node, week_faults.split, week_faults.backup_restored_elsewhere)
 
@@ -35,10 +35,12 @@ class Week:
         self.group = cluster(t, 3, OPTIONS, relayed=True, bridges=True, start=False, listeners=["kafka"])
         self.clocks, self.hanging_disks = {}, {}
         for node in self.group:
-            node.binary = older.program if older else node.binary
             self.clocks[node], self.hanging_disks[node] = clocks(t, node), with_hanging_disk(t, node)
             node.environment["LD_PRELOAD"] += " " + t.suite.clockshift()
-        self.group.start()
+        if older:
+            older.found(self.group)
+        else:
+            self.group.start()
         self.monitor = Monitor(t, self.group)
         self.shop = Shop(t, self.group, self.monitor, "files")
         self._stock_up()
@@ -112,8 +114,6 @@ class Week:
 
 def test_the_books_stay_exact(t, older=None):
     """`--rounds N` has 200,000 customers, and repeats the faults for N minutes. Otherwise each fault happens once."""
-    if older and older.is_before("0.4.0"):
-        raise skip("that release has no workers")
     minutes = t.suite.options.rounds
     week = Week(t, older, 200_000 if minutes else 1000 if t.is_short else 10_000)
     week.upgrade()

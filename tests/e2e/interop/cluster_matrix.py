@@ -254,7 +254,7 @@ def lead_all_groups(node):
 def test_each_protocol_consumes_the_messages_of_each(t):
     """[amqp10 1]"""
     s = kafka_stage.three_nodes(t, listeners=("kafka", "zmtp"), down_after=2)
-    mq1, mq2, mq3 = map(amqp10_raw.ready, s.nodes)
+    mq1, mq2, mq3 = s.nodes
     samples = publish_all(s, subscribe_all(s))
     consume_all(s, mq2, "fresh", samples)
     s.cluster.stop()

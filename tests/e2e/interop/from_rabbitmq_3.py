@@ -1,7 +1,6 @@
 """Definitions, settings and habits of RabbitMQ 3.x keep their meaning."""
 import pathlib
 
-from cluster_harness import cluster
 from harness import equal, require
 from ldap_logins import opens
 from link_stage import PASSWORD, two_sites
@@ -65,14 +64,6 @@ def test_migrated_links_outlive_the_migrating_user(t):
     shovel = new.api("GET", "parameters/shovel/~/s")
     new.api("PUT", "parameters/shovel/~/other?owner=node", shovel, 401, new.add_user("maker", "policymaker"))
     new.api("PUT", "parameters/shovel/~/other?owner=maker", shovel, 400)
-
-
-def test_members_of_two_releases_agree_on_a_queue_with_a_master_locator(t, older):
-    new, old = group = cluster(t, 2, start=False)
-    old.binary = older.program
-    group.start()
-    new.connect().channel().queue("q", durable=True, arguments={"x-queue-master-locator": "client-local"})
-    equal(old.connect().channel().count("q")[0], 0)
 
 
 def converted(t, text, *options, **environment):

@@ -142,8 +142,10 @@ def test_the_token_stays_with_its_node(t):
 def test_the_data_directory_and_node_names_in_a_cluster(t, older=None):
     group = cluster(t, 3, down_after=2, start=False)
     mq1, mq2, mq3 = group
-    mq2.binary = older.program if older else mq2.binary
-    group.start()
+    if older:
+        older.start_mixed(group, mq2)
+    else:
+        group.start()
     mq2.api("PUT", "queues/%2F/far", {"durable": True}, 201)
     mq1.api("PUT", "users/boss", {"password": "x", "tags": "administrator"}, 201)
     on_its_machine(t, mq1, "rabbitmqctl -n rabbit@mq2 delete_user guest")

@@ -66,31 +66,6 @@ def test_more_in_sync_replicas_than_a_majority_are_a_problem(t):
     poll("a majority meets the setting", lambda: not ineffective(s), WITHIN)
 
 
-def upgrade_from_a_release_without_topics(t, group):
-    one, _, three = group
-    ports, environment = three.ports, three.environment
-    three.ports, three.environment = {}, {name: value for name, value in environment.items() if name not in SCRAM}
-    group.start()
-    s = stage(t, group)
-    refusals(one)(406, "a Kafka topic is not available until all members of the cluster are upgraded", "exchange", "t", TYPE, durable=True)
-    add_user(s)
-    # After a valid entry, the older node proposes the topic without checking it.
-    exchanges = [{"vhost": "/", "name": name, "type": kind} for name, kind in (("x", "direct"), ("t", TYPE))]
-    three.api("POST", "definitions?report=true", {"exchanges": exchanges})
-    three.api("PUT", "queues/%2F/q", {"durable": True}, 201)
-    one.api("POST", "exchanges/%2F/amq.default/publish", {"routing_key": "q", "payload": "m", "payload_encoding": "string", "properties": {}})
-    poll("all nodes agree on the id of the next queue", lambda: three.api("GET", "queues/%2F/q")["messages"] == 1, WITHIN)
-    one.api("GET", "exchanges/%2F/t", status=404)
-    three.ports, three.environment = ports, environment
-    upgrade(t, group, three)
-
-    def is_created():
-        three.api("POST", "definitions?report=true", {"exchanges": exchanges})
-        return any(each["name"] == "t" for each in three.api("GET", "exchanges"))
-    poll("topics are enabled", is_created, WITHIN)
-    equal((s.produce("t", [b"a"]), scram(s.connect(three), "anna").prove()), (0, 0))
-
-
 def test_a_thawed_node_rejects_an_old_password_by_scram_and_http(t):
     s = three_nodes(t, environment=SCRAM, down_after=2)
     one, _, three = s.nodes
@@ -115,11 +90,7 @@ def test_a_thawed_node_rejects_an_old_password_by_scram_and_http(t):
 
 def test_topics_through_an_upgrade(t, older):
     _, _, three = group = cluster(t, down_after=2, start=False, listeners=["kafka"], environment=SCRAM)
-    three.binary = older.program
-    if older.is_before("0.3.0"):
-        upgrade_from_a_release_without_topics(t, group)
-        return
-    group.start()
+    older.start_mixed(group, three)
     s = stage(t, group)
     add_user(s)
     three.api("PUT", "exchanges/%2F/t", {"type": TYPE, "durable": True}, 201)

@@ -17,7 +17,7 @@ from kafka_raw import DEADLINE
 from kafka_stage import current_python, stage, three_nodes
 from kafka_storage import restored
 from kafka_traffic import with_actors
-from kafka_transactional import FENCED, UNAUTHORIZED, partitions, producer, read_committed, settled, settled_offset
+from kafka_transactional import FENCED, partitions, producer, read_committed, settled, settled_offset
 from kafka_transfers import ACCOUNTS, GROUP, OUTPUT, TRANSACTIONAL_ID, transfers
 from older_release import upgrade
 from replicas import lead_from, wait_whole
@@ -202,13 +202,10 @@ def test_a_recovered_coordinator_learns_its_lost_decision_from_the_partitions(t)
     equal(([settled(s, topic, each) for each in indexes], settled_offset(s, "g", topic)), ([[b"first", b"second"]] * len(indexes), 1))
 
 
-def test_transactions_wait_for_the_last_upgrade(t, older):
-    if older.is_before("0.3.0"):
-        raise skip("the release has no topics")
+def test_transactions_through_an_upgrade(t, older):
     s = three_nodes(t, *SINGLE, down_after=2, start=False)
     old = s.nodes[2]
-    old.binary = older.program
-    s.cluster.start()
+    older.start_mixed(s.cluster, old)
     topic = s.topic(partitions=3)
     s.commit("g", topic, 1)
     for partition, node in enumerate(s.nodes):
@@ -217,14 +214,11 @@ def test_transactions_wait_for_the_last_upgrade(t, older):
 
     def init_errors():
         return {s.connect(node).call("InitProducerId", transactional_id="probe", transaction_timeout_ms=1000).error for node in s.nodes}
-    if older.is_before("0.4.0"):
-        equal(init_errors(), {UNAUTHORIZED})
-    else:
-        poll("both versions accept transactions", lambda: init_errors() == {0}, DEADLINE, 0.5)
-        producer(s).write(topic, [b"aborted beside the older node"], *ALL).abort()
+    poll("both versions reach the coordinator", lambda: init_errors() == {0}, DEADLINE, 0.5)
+    producer(s).write(topic, [b"aborted beside the older node"], *ALL).abort()
     for node in (s.node, old):
         equal(outcome(stage(t, [node]), topic), numbers(1), f"what {node} forwards")
     upgrade(t, s.cluster, old)
-    poll("transactions are enabled", lambda: init_errors() == {0}, DEADLINE, 0.5)
+    poll("all nodes reach the coordinator", lambda: init_errors() == {0}, DEADLINE, 0.5)
     write_number(producer(s).write(topic, [b"aborted"], *ALL).abort(), topic, 1).commit()
     equal(outcome(s, topic), numbers(2))

@@ -1,7 +1,7 @@
 """External users behind a load balancer, and in requests that one node forwards to another."""
 from cluster_harness import cluster
 from harness import equal, poll, require
-from http_logins import ADMIN, CHEAP_HASH, OWN, Client, large_scope, require_signed_out
+from http_logins import CHEAP_HASH, OWN, Client, large_scope, require_signed_out
 from slapd import PASSWORD, Slapd
 from tokens import Key, Provider, static_flags
 
@@ -49,25 +49,18 @@ def test_sessions_and_rights_hold_on_every_node(t):
 
 
 def test_an_older_member_does_not_take_an_external_user_for_a_local_one(t, older):
-    key, group = Key(), cluster(t, 2, start=False)
-    new, old = group
-    knows_tokens = not older.is_before("0.3.0")
-    for node in group if knows_tokens else [new]:
-        node.options = [*node.options, *static_flags(t, key)]
-    old.binary = older.program
-    group.start()
-    page = Client(new).sign_in("", key.token(sub="guest", scope=OWN if knows_tokens else ADMIN))
+    key = Key()
+    new, old = group = cluster(t, 2, static_flags(t, key), start=False)
+    older.start_mixed(group, old)
+    page = Client(new).sign_in("", key.token(sub="guest", scope=OWN))
     local = Client(new).sign_in("guest", "guest")
     declare_on(old, new, "other", "own")
     local.ask("GET", "queues/%2F/other/messages")
-    if knows_tokens:
-        page.ask("GET", "queues/%2F/own/messages")
-        page.ask("GET", "queues/%2F/other/messages", status=401)
-    else:
-        require("upgrade" in page.ask("GET", "queues/%2F/other/messages", status=503)["reason"], "the response says what to do")
+    page.ask("GET", "queues/%2F/own/messages")
+    page.ask("GET", "queues/%2F/other/messages", status=401)
     equal(len(page.ask("GET", "queues")), 2)
     wait_for_status(local, [old], 200)
-    wait_for_status(page, [old], 200 if knows_tokens else 401)
+    wait_for_status(page, [old], 200)
     page.node, copy = new, dict(page.cookies)
     page.ask("DELETE", "session", status=204)
     page.cookies = copy

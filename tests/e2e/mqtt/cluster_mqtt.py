@@ -216,19 +216,14 @@ def test_a_reconnect_storm_writes_no_cluster_metadata(t):
 
 def test_mqtt_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
+    older.start_mixed(group, three)
     s = stage(t, group.nodes)
-    if older.is_before("0.3.0"):
-        equal(s.raw(5, one).connect("early"), 0x88, "server unavailable")
-    else:
-        for source, target in ((one, three), (three, one)):
-            reader = s.persistent(node=target).subscribe(f"from/{source}", 1)
-            s.connect(node=source).publish(f"from/{source}", "mixed", 1, retain=True)
-            equal(reader.take().payload, b"mixed")
+    for source, target in ((one, three), (three, one)):
+        reader = s.persistent(node=target).subscribe(f"from/{source}", 1)
+        s.connect(node=source).publish(f"from/{source}", "mixed", 1, retain=True)
+        equal(reader.take().payload, b"mixed")
     upgrade(t, group, three)
     reader = s.persistent(node=three).subscribe("news", 1)
     s.connect(node=one).publish("news", "first", 1)
     equal(reader.take().payload, b"first")
-    if not older.is_before("0.3.0"):
-        equal(reader.subscribe(f"from/{three}", 1).take().payload, b"mixed", "the message that the older node has retained")
+    equal(reader.subscribe(f"from/{three}", 1).take().payload, b"mixed", "the message that the older node has retained")

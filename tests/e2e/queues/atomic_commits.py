@@ -4,13 +4,12 @@ import os
 from behaviours_stage import open_channel, wait_for
 from disk import metric, mount, take_all_space
 from harness import equal, poll, require
-from stomp_clients import ready
 from transacted_clients import COMMITTED, PROTOCOLS, REFUSED, UNKNOWN, begin_move, move
 from transfers import AMOUNT, content, declare, transfers, violations
 
 
 def refuse_five_commits_in_each_protocol(t, nodes):
-    node = ready(nodes[0])
+    node = nodes[0]
     sources = [declare(nodes, queue) for queue in ("quorum-0-in", "classic-1-in")]
     targets = [declare(nodes, queue) for queue in ("quorum-1-out", "classic-0-out", "stream-2-out")]
     full, watcher = declare(nodes, "full-2-out"), open_channel(t, node)
@@ -60,7 +59,7 @@ def test_the_audit_finds_each_part_of_a_transfer(_t):
 
 
 def test_persistent_and_transient_messages_keep_their_order(t):
-    node = ready(t.node())
+    node = t.node()
     queues = [declare([node], queue) for queue in ("classic-0-q", "quorum-0-q", "stream-0-q")]
     channel, sent = open_channel(t, node), [b"%d" % number for number in range(12)]
     for number, body in enumerate(sent):
@@ -76,7 +75,7 @@ def test_persistent_and_transient_messages_keep_their_order(t):
 
 
 def test_a_waiting_consumer_gets_messages_that_expire_at_once(t):
-    channel = open_channel(t, ready(t.node()))
+    channel = open_channel(t, t.node())
     channel.queue("q", durable=True, arguments={"x-message-ttl": 0, "x-max-priority": 5})
     channel.consume("q")
     channel.call("tx.select")
@@ -88,7 +87,7 @@ def test_a_waiting_consumer_gets_messages_that_expire_at_once(t):
 
 
 def test_a_limit_counts_all_messages_of_a_commit(t):
-    node = ready(t.node())
+    node = t.node()
     channel = open_channel(t, node)
     channel.queue("three", durable=True, arguments={"x-max-length": 3, "x-overflow": "reject-publish"})
     equal(move(PROTOCOLS[0](node), [], ["three"] * 4), REFUSED)
@@ -100,7 +99,7 @@ def test_a_limit_counts_all_messages_of_a_commit(t):
 def test_a_move_costs_one_commit_of_the_store(t):
     node, count = t.node(), 30
     source, target = declare([node], "classic-0-in", *[b"x"] * count), declare([node], "classic-0-out")
-    session, costs = PROTOCOLS[0](ready(node)), []
+    session, costs = PROTOCOLS[0](node), []
     for _ in range(count):
         before = metric(node, "posthorn_store_commits_total")
         equal(begin_move(session, [source], [target]).outcome(), COMMITTED)
@@ -110,7 +109,7 @@ def test_a_move_costs_one_commit_of_the_store(t):
 
 
 def test_an_expired_transaction_frees_its_memory_and_counts_as_aborted(t):
-    node = ready(t.node(options=["--transactions-timeout", "1ms"]))
+    node = t.node(options=["--transactions-timeout", "1ms"])
     watcher = open_channel(t, node)
     source, target = declare([node], "classic-0-in", b"x"), declare([node], "classic-0-out")
     for protocol in PROTOCOLS:
@@ -134,7 +133,7 @@ def test_on_a_full_disk_a_move_waits_whole_and_acks_commit(t):
     source, target, ballast = declare([node], "classic-0-in", b"x"), declare([node], "classic-0-out"), os.path.join(node.data_dir, "ballast")
     for is_killed in (True, False):
         others = [declare([node], f"classic-0-{protocol.__name__}", b"y") for protocol in PROTOCOLS]
-        mover = PROTOCOLS[0](ready(node))
+        mover = PROTOCOLS[0](node)
         mover.publish(target, os.urandom(12 << 20))
         mover.take(source)
         take_all_space(ballast)

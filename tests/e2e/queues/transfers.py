@@ -14,7 +14,6 @@ import threading
 from behaviours_stage import publish
 from harness import equal, poll
 from management import management_api
-from stomp_clients import ready
 from transacted_clients import COMMITTED, INTERRUPTIONS, PROTOCOLS, REFUSED, UNKNOWN, WITHIN
 
 # The queues that are declared through one node then share a group.
@@ -72,7 +71,7 @@ class transfers:
     """One thread works on each route. Each of its sessions uses a random node, and the next protocol."""
 
     def __init__(self, t, nodes, routes=ROUTES, pause=0.005):
-        self.t, self.nodes, self.routes, self.pause = t, [ready(each) for each in nodes], routes, pause
+        self.t, self.nodes, self.routes, self.pause = t, list(nodes), routes, pause
         self.accounts, self.logs = sorted({queue for route in routes for queue in route[:2]}), sorted({route[2] for route in routes})
         self.names, self.outcomes, self.numbers = [], {}, itertools.count()
         self.commits, self.errors, self.over = [], collections.deque(maxlen=5), threading.Event()

@@ -3,13 +3,13 @@ import replicas
 from cluster_harness import cluster
 from harness import equal
 from older_release import upgrade
-from stomp_clients import bodies, client, drain, fails, ready
+from stomp_clients import bodies, client, drain
 
 
 def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
     """[stomp 4] [stomp 7]"""
     group = cluster(t, 3, ["--threads-io", "3"])
-    mq1, mq2, mq3 = map(ready, group)
+    mq1, mq2, mq3 = group
     queue = "/queue/" + replicas.declare(group, "orders", mq1)
     sender, listener = client(mq2.port), client(mq3.port).subscribe("/topic/news")
     doomed = client(mq1.port).subscribe(queue, ack="client", prefetch_count=1)
@@ -34,15 +34,10 @@ def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
 
 def test_stomp_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
-    if older.is_before("0.3.0"):
-        with fails("upgraded"):
-            client(one.port)
-    else:
-        for source, target in ((one, three), (three, one)):
-            client(ready(source).port).send(f"/queue/{source}", "mixed")
-            equal(client(ready(target).port).subscribe(f"/queue/{source}").one().body, b"mixed")
+    older.start_mixed(group, three)
+    for source, target in ((one, three), (three, one)):
+        client(source.port).send(f"/queue/{source}", "mixed")
+        equal(client(target.port).subscribe(f"/queue/{source}").one().body, b"mixed")
     upgrade(t, group, three)
-    client(ready(one).port).send("/queue/q", "first")
-    equal(client(ready(three).port).subscribe("/queue/q").one().body, b"first")
+    client(one.port).send("/queue/q", "first")
+    equal(client(three.port).subscribe("/queue/q").one().body, b"first")

@@ -7,7 +7,7 @@ import os
 import queue
 import socket
 
-from harness import equal, poll, require, skip
+from harness import equal, require, skip
 
 WITHIN = 30.0
 CONNECT = b"CONNECT\naccept-version:1.2\nhost:/\nlogin:guest\npasscode:guest\n\n\0"
@@ -36,19 +36,10 @@ def fails(text=""):
     raise AssertionError(f"expected an ERROR with {text!r}, but there was none")
 
 
-def ready(node):
-    """A new cluster accepts STOMP a moment after it has formed."""
-    def accepts():
-        with contextlib.closing(wire(node.port)) as line:
-            return b"upgrade" not in line.write(CONNECT).read().body
-    poll("the node accepts STOMP", accepts, WITHIN)
-    return node
-
-
 def broker(t, *options):
     """Returns the port of a node or, with `--peer STOMP_PORT --filter ^stomp_`, of another broker."""
     if not t.suite.peer:
-        return ready(t.node(options=options)).port
+        return t.node(options=options).port
     if not any("stomp" in each for each in t.suite.options.filter or ()):
         raise skip("--peer names an AMQP port")
     return t.suite.peer.port

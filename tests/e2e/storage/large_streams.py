@@ -46,13 +46,11 @@ def test_damage_is_not_read_by_a_start_and_later_stops_only_its_stream(t):
     stop(node)
 
 
-def test_the_stream_of_an_older_release_is_read_only_once(t, older):
+def test_an_upgrade_does_not_read_the_stream(t, older):
     node = t.node(start=False, options=LATER)
     node.binary = older.program
     node.start()
     fill_and_stop(node, SIZE)
-    node.binary = t.suite.posthornd
-    start_and_read_last(t, node, SIZE)
-    stop(node)
     damage_body(node, MARKED)
+    node.binary = t.suite.posthornd
     start_and_read_last(t, node, SIZE)

@@ -213,7 +213,7 @@ def amqp10_receiver_of(address):
 
 def amqp10(arguments):
     def feature(s):
-        address, one = "/queues/" + s.queue(arguments), amqp10_raw.connect(amqp10_raw.ready(s.node).port).session()
+        address, one = "/queues/" + s.queue(arguments), amqp10_raw.connect(s.node.port).session()
         equal(one.sender(address).send(
             s.mark("value"), header={"durable": True}, properties={"subject": s.mark("property")}, application={"note": s.mark("application")},
             annotations={"x-opt-note": s.mark("annotation")}, footer={"x-opt-note": s.mark("footer")}).kind, "accepted")

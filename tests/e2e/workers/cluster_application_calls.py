@@ -5,7 +5,7 @@ from application_calls import delayed_effect
 from applications import GUEST, call
 from cluster_harness import cluster
 from cluster_overload import first_answer
-from harness import equal, poll, require, skip
+from harness import equal, poll
 from older_release import OlderRelease, upgrade
 from worker_client import actor, caller, manifest, worker
 
@@ -25,12 +25,9 @@ def test_delayed_messages_of_turns_outlive_a_node(t: Any) -> None:
     equal(first_answer(client, **{**left, "type": "add"}, key="k")["body"], b"13")
 
 
-def test_an_upgrade_keeps_quoted_keys_and_sends_nothing_early(t: Any, older: OlderRelease) -> None:
-    if older.is_before("0.4.0") or not older.is_before("0.5.0"):
-        raise skip("needs a release with workers and without delays")
+def test_an_upgrade_keeps_quoted_keys_and_delayed_messages(t: Any, older: OlderRelease) -> None:
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
+    older.start_mixed(group, three)
     worker(t, one, SHOP).serve(delayed_effect)
     client = caller(t, one)
 
@@ -38,8 +35,8 @@ def test_an_upgrade_keeps_quoted_keys_and_sends_nothing_early(t: Any, older: Old
         return poll("the call succeeds", lambda: (got := call(node, "stock/a/add", key=key, user=GUEST)).status == 200 and got, 60).body
 
     equal([add(node, '"k"') for node in (three, one)], [1, 1])
-    reply = first_answer(client, to="stock/b", type="pass", body=b"{}", within=10_000)
-    require(reply["type"] == "posthorn.error" and b"upgrade" in reply["body"], reply)
+    for number in range(12):
+        equal(first_answer(client, to=f"stock/{number}", type="pass", body=b"{}", key="k", within=10_000)["body"], b"0")
     upgrade(t, group, three)
-    poll("all members are upgraded", lambda: client.call("request", to="stock/b", type="pass", body=b"{}", within=5000).get("body") == b"0", 60)
+    poll("all messages have come", lambda: client.call("request", to="stock/late", type="left", body=b"{}", within=5000).get("body") == b"12", 60)
     equal([add(node, key) for node in (one, three) for key in ('"k"', '"new"', "new")], [1, 2, 2] * 2)

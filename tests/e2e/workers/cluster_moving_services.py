@@ -4,7 +4,7 @@ import json
 from cluster_shards import SPREAD_SOON, kind_at, wait_for
 from cluster_turns import audit, ledger_nodes
 from cluster_workflows import booking_nodes, broken_promises, start_runs
-from harness import poll, require, skip
+from harness import poll, require
 from moving_services import delete_service, ledger_worker, restart_as
 from replicas import WITHIN, wait_whole
 from turn_ledger import declare_turns, ledger_node, load
@@ -39,8 +39,6 @@ def audit_runs(node, count):
 
 def test_runs_go_on_while_their_service_moves_node_by_node(t, older=None):
     """With `older`, the cluster is upgraded first."""
-    if older and older.is_before("0.3.0"):
-        raise skip("that release has no workflows")
     one, two, three = group = booking_nodes(t, 3, SPREAD_SOON, older)
     declare_turns(one)
     with one.connect() as connection:

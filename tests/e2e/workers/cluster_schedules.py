@@ -10,7 +10,7 @@ from harness import equal, poll, require
 from older_release import upgrade
 from replicas import WITHIN, wait_whole
 from schedules import DIARY, EACH_SECOND, NOTES, RARE
-from service_api import contains, request
+from service_api import request
 from typescript_sdk import worker
 
 
@@ -125,15 +125,10 @@ def test_a_schedule_moves_from_one_node_to_a_cluster_and_through_a_backup(t):
     check_each_time_once(new[1], "messages")
 
 
-def test_schedules_wait_for_the_upgrade_of_all_members(t, older):
+def test_an_upgrade_keeps_an_imported_schedule(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
+    older.start_mixed(group, three)
     file = {"posthorn_schedules": [{"name": "a", **RARE}]}
-    if older.is_before("0.4.0"):
-        contains(one.api("POST", "definitions", file, 400)["reason"], "upgrade")
-        upgrade(t, group, three)
     poll("the import succeeds", lambda: request(one.http_port, "/api/definitions", file)[0] == 204, WITHIN, 0.1)
-    if not older.is_before("0.4.0"):
-        upgrade(t, group, three)
+    upgrade(t, group, three)
     poll("the schedule has times", lambda: request(three.http_port, "/api/schedules/a")[1].get("next_times"), WITHIN, 0.1)

@@ -6,7 +6,7 @@ from cluster_standby import add_standbys, start_following, wait_followed
 from harness import equal, poll, require
 from older_release import upgrade
 from replicas import WITHIN, wait_whole
-from services import STOCK, delete_and_register_again, register, releases, require_refused, serve, shop, stop
+from services import STOCK, delete_and_register_again, register, releases, serve, shop, stop
 from worker_client import actor, body, caller, connection
 
 NAMES = [f"stock/{number}" for number in range(12)]
@@ -92,22 +92,12 @@ def test_a_promoted_standby_has_the_service(t):
     equal(add_to_all(t, far), {b'[2,"1"]'})
 
 
-def test_services_wait_for_the_upgrade_of_all_members(t, older):
+def test_a_service_keeps_its_states_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
-    if not older.is_before("0.4.0"):
-        wait_accepted(t, one, shop())
-        serve(t, one)
-        equal(add_to_all(t, three), {b'[1,"1"]'})
-        upgrade(t, group, three)
-        wait_accepted(t, three, shop())
-        equal(add_to_all(t, three), {b'[2,"1"]'})
-        return
-    require_refused(t, one, shop(), "upgrade", retry=True)
-    services = [{"name": "shop", "current": "1", "releases": [{"manifest": shop()}]}]
-    require("upgrade" in one.api("POST", "definitions", {"posthorn_services": services}, 400)["reason"], "no reason")
+    older.start_mixed(group, three)
+    wait_accepted(t, one, shop())
+    serve(t, one)
+    equal(add_to_all(t, three), {b'[1,"1"]'})
     upgrade(t, group, three)
     wait_accepted(t, three, shop())
-    serve(t, three)
-    equal(add_to_all(t, three), {b'[1,"1"]'})
+    equal(add_to_all(t, three), {b'[2,"1"]'})

@@ -2,13 +2,11 @@
 import json
 from typing import Any
 
-from applications import GUEST, request
 from cluster_harness import cluster
 from cluster_splits import reshard
-from harness import equal, poll, require, skip
+from harness import equal, poll
 from older_release import OlderRelease, upgrade
 from stored_states import WITHIN, check_lists, exported, put_lines, put_states, sales, sample_states, serve
-from worker_client import body, connection
 
 
 def test_lists_equal_the_states_after_a_kill_and_a_split(t: Any) -> None:
@@ -36,17 +34,13 @@ def test_the_largest_lines_cross_the_nodes(t: Any) -> None:
     equal([json.loads(each)["maps"] == lines["sale/0"]["maps"] for each in exported(nodes[2], prefix="sale/")], [True] * 4)
 
 
-def test_lists_wait_for_the_upgrade(t: Any, older: OlderRelease) -> None:
-    if older.is_before("0.4.0") or not older.is_before("0.5.0"):
-        raise skip("needs a release with workers and without lists")
+def test_lists_equal_the_states_through_an_upgrade(t: Any, older: OlderRelease) -> None:
     one, _, three = group = cluster(t, down_after=2, start=False)
-    three.binary = older.program
-    group.start()
-    refusal = connection(t, one).hello(manifest=body(sales()))
-    require(refusal["t"] == "error" and refusal["retry"] and "upgrade" in refusal["text"], refusal)
-    require("upgrade" in str(request(one, "GET", "/api/states/count?kind=sale", user=GUEST).body), "the refusal names the cause")
-    upgrade(t, group, three)
-    poll("all members are upgraded", lambda: (got := connection(t, one)).hello(manifest=body(sales()))["t"] == "welcome" and not got.close(), WITHIN)
+    older.start_mixed(group, three)
     serve(t, one, sales())
-    put_states(three, sample_states(50))
-    check_lists(one, sample_states(50))
+    states = sample_states(50)
+    put_states(three, states)
+    for node in (one, three):
+        check_lists(node, states)
+    upgrade(t, group, three)
+    check_lists(three, states)

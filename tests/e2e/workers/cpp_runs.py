@@ -1,7 +1,6 @@
 """C++ workflows in a worker process. Unlike a test node, `posthornd` knows their types only from the manifest."""
-from cluster_harness import cluster
 from cpp_worker import cpp_worker
-from harness import equal, poll, skip
+from harness import equal, poll
 from management import door
 from worker_client import body, caller, manifest, worker, workflow
 
@@ -65,50 +64,21 @@ def test_a_cpp_worker_reports_the_send_of_a_destructor_at_a_cancellation(t):
     equal(client.request("visit/1", "posthorn.steps")["state"], "cancelled")
 
 
-def continue_with_unread_signal(client, name):
-    client.request(name, "posthorn.start", {"input": {"how": "first"}})
-    poll("the signal step loses its race", lambda: client.request(name, "Look")["count"] == 1)
-    client.tell(name, "Add", {"number": 1})
-    client.tell(name, "Hold")
-
-
-def require_0_4(older):
-    if older.is_before("0.4.0") or not older.is_before("0.5.0"):
-        raise skip("needs a release with workers that keeps no unread signal")
-
-
-def test_a_cpp_worker_reports_a_signal_that_an_older_node_cannot_keep(t, older):
-    require_0_4(older)
+def test_a_cpp_run_keeps_an_unread_signal_through_an_upgrade(t, older):
     node = t.node(start=False)
     node.binary = older.program
     node.start()
-    served = cpp_worker(t, node, "trips")
-    served.serving()
-    client = caller(t, node)
-    continue_with_unread_signal(client, "relay/1")
-    client.tell("relay/1", "Add", {"number": 2})
-    equal(client.request("relay/1", "posthorn.join")["sum"], 2)
-    served.wait_for("without reading signal 'Add'", 10)
-    served.kill()
-
     cpp_worker(t, node, "trips", environment={"POSTHORN_STRICT": "1"}).serving()
-    continue_with_unread_signal(client, "relay/2")
-    poll("a strict run stops", lambda: "upgrade posthornd" in str(client.request("relay/2", "posthorn.steps")["problem"]))
+    client = caller(t, node)
+    client.request("relay/1", "posthorn.start", {"input": {"how": "first"}})
+    poll("the signal step loses its race", lambda: client.request("relay/1", "Look")["count"] == 1)
+    client.tell("relay/1", "Add", {"number": 1})
     node.terminate(60)
     node.binary = t.suite.posthornd
     node.start()
-    equal(caller(t, node).request("relay/2", "posthorn.join")["sum"], 1)
-
-
-def test_a_cpp_worker_warns_of_an_unread_signal_until_all_members_are_upgraded(t, older):
-    require_0_4(older)
-    one, two, three = group = cluster(t, down_after=2, start=False)
-    two.binary = three.binary = older.program
-    group.start()
-    served = cpp_worker(t, one, "trips")
-    served.serving()
-    continue_with_unread_signal(caller(t, one), "relay/1")
-    served.wait_for("without reading signal 'Add'", 60)
+    client = caller(t, node)
+    client.tell("relay/1", "Hold")
+    equal(client.request("relay/1", "posthorn.join")["sum"], 1)
 
 
 def test_a_cpp_step_without_write_stops_its_run(t):

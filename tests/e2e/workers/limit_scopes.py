@@ -4,7 +4,7 @@ from typing import Any
 
 from applications import GUEST, WITHIN, call, refused, request
 from cluster_harness import cluster
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from older_release import upgrade
 from service_api import command, contains
 from tokens import Key, static_flags
@@ -137,17 +137,11 @@ def test_the_token_of_an_owner_decides_and_not_its_local_namesake(t: Any) -> Non
     require(is_held(node, "backup"), "the new token does not count")
 
 
-def test_a_limit_has_no_owner_while_an_older_member_runs(t: Any, older: Any) -> None:
-    if older.is_before("0.4.0"):
-        raise skip("the release has no call limits")
-    group = cluster(t, 2, start=False)
-    new, old = group
-    old.binary = older.program
-    group.start()
+def test_a_limit_keeps_its_owner_through_an_upgrade(t: Any, older: Any) -> None:
+    new, old = group = cluster(t, 2, start=False)
+    older.start_mixed(group, old)
     permit(new, "mail", "mail")
     equal(request(new, "PUT", LIMIT, {}, MAIL).status, 201)
-    equal(scope(new), (None, None))
-    limits = {"posthorn_limits": [{"name": "send", "owner": {"user": "mail", "configure": ["^mail"]}}]}
-    contains(str(request(new, "POST", "/api/definitions", limits, GUEST).body), "upgrade")
+    poll("both versions show the owner", lambda: [scope(each)[0] for each in group] == ["mail"] * 2, WITHIN)
     upgrade(t, group, old)
-    poll("the owner is imported", lambda: request(new, "POST", "/api/definitions", limits, GUEST) and scope(new)[0] == "mail", WITHIN, 0.2)
+    poll("the owner is kept", lambda: [scope(each)[0] for each in group] == ["mail"] * 2, WITHIN)

@@ -3,7 +3,7 @@ import json
 
 from cluster_harness import cluster
 from cpp_worker import cpp_worker
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from services import register, require_refused, standalone
 from stored import capnp_content as diaries
 from turn_ledger import ledger_node
@@ -42,8 +42,6 @@ def description_of(node):
 
 def test_a_service_moves_into_a_worker_and_back(t, older=None):
     """With `older`, that release writes the store."""
-    if older and older.is_before("0.3.0"):
-        raise skip("that release has no workflows")
     node = with_diaries(t, older.ledger_node() if older else ledger_node(t))
     diaries.write(node, "a")
 

@@ -40,9 +40,9 @@ def register(t, node, served):
     stop(node, worker(t, node, served))
 
 
-def require_refused(t, node, served, words, retry=False):
+def require_refused(t, node, served, words):
     answer = connection(t, node).hello(manifest=body(served))
-    require(answer["t"] == "error" and answer["retry"] == retry and words in answer["text"], f"{words}: {answer}")
+    require(answer["t"] == "error" and answer["retry"] is False and words in answer["text"], f"{words}: {answer}")
 
 
 def releases(node):

@@ -1,7 +1,7 @@
 """ZeroMQ on three nodes."""
 import replicas
 from cluster_harness import cluster
-from harness import equal, poll
+from harness import equal
 from older_release import upgrade
 from zmtp_peers import WITHIN, pyzmq, wait_prefixes, wait_queue
 
@@ -39,18 +39,13 @@ def test_peers_of_other_nodes_see_a_failover_as_a_pause(t):
 
 def test_peers_through_an_upgrade(t, older):
     one, _, three = group = cluster(t, start=False, listeners=["zmtp"])
-    three.binary, three.ports = older.program, {}
-    group.start()
+    older.start_mixed(group, three)
     sender = pyzmq(t).open("REQ", one.ports["zmtp"], queue="q", confirm="true").send(b"patient")
-    if older.is_before("0.3.0"):
-        poll("the log says why", lambda: any("ZeroMQ" in line and "upgraded" in line for line in one.log().splitlines()), WITHIN)
-    else:
-        equal(sender.receive(), [b"OK"])
-        with three.connect() as connection:
-            channel = connection.channel()
-            channel.consume("q")
-            equal(channel.deliveries(1, WITHIN)[0].body, b"patient")
+    equal(sender.receive(), [b"OK"])
+    with three.connect() as connection:
+        channel = connection.channel()
+        channel.consume("q")
+        equal(channel.deliveries(1, WITHIN)[0].body, b"patient")
     upgrade(t, group, three)
-    if not older.is_before("0.3.0"):
-        sender.send(b"later")
+    sender.send(b"later")
     equal(sender.receive(), [b"OK"])

@@ -5,6 +5,7 @@ from behaviours_stage import asker, bodies, confirming, got, open_channel, outco
 from cluster_harness import cluster
 from cluster_schema import agree, names, send
 from harness import closes, equal, poll, require
+from older_release import upgrade
 
 QUORUM = {"x-queue-type": "quorum"}
 
@@ -119,50 +120,29 @@ def test_a_node_that_is_cut_off_closes_these_queues_and_cancels_their_consumers(
     equal(bodies(got(channel, "transient")), [b"new"])
 
 
-def test_the_new_rules_begin_when_all_members_are_upgraded(t, older):
+def test_an_upgraded_cluster_keeps_its_metadata_and_admits_no_older_node(t, older):
     mq1, mq2, mq3 = group = cluster(t, down_after=2, start=False)
-    mq3.binary = older.program
-    group.start()
-
-    def outlives_a_restart(exchange):
-        open_channel(t, mq1).exchange(exchange, "fanout")
-        mq1.restart()
-        group.wait_formed()
-        agree(group)
-        return exchange in names(mq3, "exchanges")
-
-    equal(outlives_a_restart("before"), not older.is_before("0.3.0"), "the rule of the older member holds")
+    older.start_mixed(group, mq3)
+    open_channel(t, mq1).exchange("transient", "fanout")
     open_channel(t, mq2).queue("orders", durable=True, arguments=QUORUM)
     send(open_channel(t, mq3), "", b"mixed", "orders")
-    mq3.binary = t.suite.posthornd
-    mq3.restart()
+    upgrade(t, group, mq3)
+    # A member becomes ready only after the cluster has committed the protocol that all members know.
+    mq1.restart()
     group.wait_formed()
-    require(outlives_a_restart("after"), "the new rule holds")
-    require_refusals(t, group, older)
-    equal(bodies(got(open_channel(t, mq3), "orders")), [b"mixed"])
+    agree(group)
+    require("transient" in names(mq3, "exchanges"), "a transient exchange is lost")
 
-
-def require_refusals(t, group, older):
-    mq3 = group[2]
-
-    def is_refused(node, words):
+    def require_refused(node, words):
         node.binary = older.program
         node.spawn()
         poll(f"{node} ends", node.exited, 30)
-        # A release with an older store format stops at the store, before it meets the cluster.
-        require(any(each in node.log()[-2000:] for each in (words, "start a newer Posthorn")), node.log()[-2000:])
+        require(words in node.log()[-2000:], node.log()[-2000:])
 
-    is_refused(group.add(), "upgrade this node")
+    require_refused(group.add(), "upgrade this node")
     group.nodes.pop()
-    mq3.stop()
-    is_refused(mq3, "this node may need the version that the others run")
+    mq3.terminate(60)
+    require_refused(mq3, "start a newer Posthorn")
     mq3.binary = t.suite.posthornd
     group.start()
-    channel = open_channel(t, mq3)
-    for _ in range(100):  # The log is compacted, and the older node meets a snapshot.
-        channel.exchange("brief", "direct", arguments={"ballast": "x" * 8192})
-        channel.call("exchange.delete", exchange="brief")
-    mq3.stop()
-    is_refused(mq3, "upgrade this node")
-    mq3.binary = t.suite.posthornd
-    group.start()
+    equal(bodies(got(open_channel(t, mq3), "orders")), [b"mixed"])

@@ -112,9 +112,10 @@ def restart_in_turn(t, group, binary):
 
 def test_a_rolling_restart_or_upgrade(t, older=None):
     group = formed(t, options=SOON, start=False)
-    for node in group if older else ():
-        node.binary = older.program
-    group.start()
+    if older:
+        older.found(group)
+    else:
+        group.start()
     declare_all(group)
     restart_in_turn(t, group, t.suite.posthornd)
 

@@ -22,9 +22,7 @@ def fill_classic_queues(group, body):
 
 def test_queues_streams_and_actors_lose_nothing(t, older):
     group = formed(t, start=False)
-    for node in group:
-        node.binary = older.ledger_node()
-    group.start()
+    older.found(group, older.ledger_node())
     declare_all(group)
     for kind in ("first", "second"):
         runner_of(group, kind)

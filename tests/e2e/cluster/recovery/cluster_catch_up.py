@@ -91,20 +91,14 @@ def test_the_next_leader_continues_a_copy_while_the_stream_grows(t):
 
 def mixed_cluster(t, older, indexes):
     group = cluster(t, 3, STAY, start=False)
-    for index in indexes:
-        group[index].binary = older.program
-    group.start()
+    older.start_mixed(group, *(group[index] for index in indexes))
     return group
 
 
 def copy_between_releases(t, older, indexes):
     group = mixed_cluster(t, older, indexes)
     size = leave_behind(t, group)
-    if older.is_before("0.3.0"):
-        group[2].start(WITHIN)
-        poll("the follower gets the whole stream", lambda: received_mib(group[2]) > size, 3 * WITHIN, 0.2)
-    else:
-        catch_up(t, group[2], MISSED + SLACK)
+    catch_up(t, group[2], MISSED + SLACK)
     wait_sound(group)
     require_stream(group, group[2], size)
 

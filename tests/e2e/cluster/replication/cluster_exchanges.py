@@ -163,9 +163,9 @@ def test_the_outbox_of_an_exchange_has_a_limit(t):
     poll("the exchange confirms again", lambda: send_once(channel, [16]), WITHIN)
 
 
-def fill_exchanges(channel, persistence="disk"):
+def fill_exchanges(channel):
     channel.queue("orders", durable=True, arguments=QUORUM)
-    declare_once(channel, "orders", persistence=persistence)
+    declare_once(channel, "orders")
     declare_later(channel, "orders")
     equal(send_once(channel, range(3)), [0, 1, 2])
     send_later(channel, b"-1", AN_HOUR)
@@ -210,18 +210,14 @@ def test_the_exchanges_of_a_node_that_was_alone_get_replicas(t):
     check_exchanges(t, alone_with(t, copy))
 
 
-def test_exchanges_have_replicas_when_the_last_node_is_upgraded(t, older):
-    """The exchanges' home is upgraded first. Before 0.3.0, it hands over a cache that only its memory has."""
+def test_exchanges_keep_their_state_through_an_upgrade(t, older):
+    """Each older node leads the deduplicating exchange just before it is upgraded."""
     first, second, third = group = cluster(t, down_after=2, start=False, environment=NO_SPREAD)
-    second.binary = third.binary = older.program
-    group.start()
-    fill_exchanges(open_channel(t, first), "memory" if older.is_before("0.3.0") else "disk")
+    older.start_mixed(group, second, third)
+    fill_exchanges(open_channel(t, first))
     for node in (second, third):
         wait_whole(group)
-        if older.is_before("0.3.0"):
-            first.api("POST", "cluster/transfer", {"queue": "once", "to": first.name}, 404)
-        else:
-            transfer("once", node)
+        transfer("once", node)
         upgrade(t, group, node)
     wait_adopted(group)
     first.wipe()

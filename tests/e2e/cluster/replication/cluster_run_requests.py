@@ -4,7 +4,7 @@ import json
 from applications import WITHIN, call, refused, wait_for_run
 from cluster_applications import theatre_and_broker
 from cluster_workflows import booking_nodes
-from harness import equal, poll, skip
+from harness import equal, poll
 from older_release import upgrade
 from run_requests import manage
 from turn_ledger import ledger_node
@@ -23,19 +23,11 @@ def test_a_node_without_the_workflow_starts_resets_and_exports_its_runs(t):
     equal((done.stderr, json.loads(done.stdout.splitlines()[-1])), ("", {"exported": 4}))
 
 
-def test_the_new_requests_wait_for_the_upgrade_of_all_members(t, older):
-    if older.is_before("0.3.0"):
-        raise skip("that release has no workflows")
+def test_each_member_starts_runs_through_an_upgrade(t, older):
     new, *others = group = booking_nodes(t, 3, older=older)
     upgrade(t, group, new, ledger_node(t))
-    if older.is_before("0.4.0"):
-        for verb, body in (("start", {}), ("update", {"type": "Add"}), ("reset", {"step": 1}), ("export", None)):
-            refused(manage(new, "booking/1/" + verb, body), 503, "upgrade the others")
-        for message in ("posthorn.start", "Add?reuse=new"):
-            refused(call(new, "booking/1/" + message, user="guest:guest"), 503, "upgrade the others")
-    else:
-        for node in group:
-            poll(f"{node} starts a run", lambda node=node: manage(node, "booking/3/start", {}).status == 200, WITHIN)
+    for node in group:
+        poll(f"{node} starts a run", lambda node=node: manage(node, "booking/3/start", {}).status == 200, WITHIN)
     poll("an ordinary start works", lambda: call(new, "booking/2/Add?wait=0", user="guest:guest").status == 202, WITHIN)
     for node in others:
         upgrade(t, group, node, ledger_node(t))

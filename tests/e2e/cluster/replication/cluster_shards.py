@@ -309,28 +309,10 @@ def test_a_promoted_standby_runs_all_shards(t):
     equal({ask(far, name) for name in names}, {1})
 
 
-def require_no_shards_beside(t, group, older):
-    mq1, mq2, mq3 = group
-    mq1.binary, mq2.binary, mq3.binary = t.suite.posthornd, t.suite.posthornd, older.program
-    group.start()
-    mq1.terminate()
-    mq1.binary = ledger_node(t)
-    starts = mq1.log().count("the node is ready")
-    mq1.spawn()
-    poll("the service says why it waits", lambda: "upgrade all members of the cluster" in mq1.log(), WITHIN)
-    require(mq1.is_running(), "the service has ended, and does not wait for the upgrade")
-    equal(mq1.log().count("the node is ready"), starts, "starts beside an older node")
-
-
 def test_shards_through_an_upgrade(t, older):
     _, mq2, mq3 = group = service_nodes(t)
-    names = []
-    if older.is_before("0.3.0"):
-        require_no_shards_beside(t, group, older)
-    else:
-        mq3.binary = older.ledger_node()
-        group.start()
-        names = create(t, mq3, 20)
-        equal({ask(mq2, name) for name in names}, {1})
+    older.start_mixed(group, mq3, program=older.ledger_node())
+    names = create(t, mq3, 20)
+    equal({ask(mq2, name) for name in names}, {1})
     older_release.upgrade(t, group, mq3, ledger_node(t))
-    equal({ask(mq2, name) for name in names or create(t, mq2, 10)}, {1})
+    equal({ask(mq2, name) for name in names}, {1})

@@ -271,20 +271,13 @@ def test_actors_are_recovered_from_one_replica(t):
 
 def test_splits_and_forgetting_through_an_upgrade(t, older):
     mq1, _, mq3 = group = service_nodes(t, shards=0)
-    is_supported = not older.is_before("0.3.0")
-    mq3.binary = older.ledger_node() if is_supported else older.program
-    group.start()
+    older.start_mixed(group, mq3, program=older.ledger_node())
     names = create(t, mq1, 10)
-    if is_supported:
-        plan(mq1, "first", 2)
-        wait_split(mq1, "first", 2)
-        equal(mq1.posthorn("actors", "forget", names.pop()).returncode, 0)
-        equal({ask(mq3, name) for name in names}, {1})
-    else:
-        for command in (("reshard", "first", "--shards", "2"), ("forget", names[0])):
-            require("all members" in mq1.posthorn("actors", *command).stderr, f"{command} works beside an older node")
+    plan(mq1, "first", 2)
+    wait_split(mq1, "first", 2)
+    equal(mq1.posthorn("actors", "forget", names.pop()).returncode, 0)
+    equal({ask(mq3, name) for name in names}, {1})
     upgrade(t, group, mq3, mq1.binary)
-    shards = 4 if is_supported else 2
-    plan(mq1, "first", shards)
-    wait_split(mq1, "first", shards)
+    plan(mq1, "first", 4)
+    wait_split(mq1, "first", 4)
     equal({ask(mq3, name) for name in names}, {1})

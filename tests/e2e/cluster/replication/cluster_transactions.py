@@ -12,7 +12,6 @@ from cluster_turns import ledger_nodes, runner_of
 from harness import closes, equal, poll, require, skip
 from older_release import upgrade
 from replicas import WITHIN, lead_from, leader_of, wait_whole
-from stomp_clients import ready
 from transacted_clients import COMMITTED, REFUSED, UNKNOWN, amqp091_session, amqp10_session, begin_move, move
 from transfers import OPTIONS, REPLICATED, ROUTES, content, declare, transfers
 from turn_ledger import declare_turns, tell
@@ -79,7 +78,7 @@ def test_an_actor_runs_only_on_committed_messages(t):
     source, full = declare(group, "quorum-1-in", *[b"x"] * 6), declare(group, "full-2-out")
     wait_whole(group)
     for number in range(6):
-        session, is_refused = amqp091_session(ready(group[number // 2])), number % 2 == 0
+        session, is_refused = amqp091_session(group[number // 2]), number % 2 == 0
         tell(session.channel, "first/a", "Add", {"number": number})
         equal(move(session, [source], [full] * is_refused), REFUSED if is_refused else COMMITTED)
     reader = open_channel(t, group[0])
@@ -88,7 +87,7 @@ def test_an_actor_runs_only_on_committed_messages(t):
 
 def test_a_waiting_commit_does_not_stall_other_sessions(t):
     group = cluster(t, options=OPTIONS, down_after=60)
-    front = ready(group.leader())
+    front = group.leader()
     nodes = front, next(each for each in group if each is not front)
     near, far = declare(nodes, "classic-0-q"), declare(nodes, "classic-1-q")
     first, second = amqp091_session(front), amqp10_session(front)
@@ -122,7 +121,7 @@ def lose_the_coordinator_at(t, point):
     group.start()
     queues = declare(group, "classic-0-in", b"a", b"b"), declare(group, "classic-1-in", b"c"), declare(group, "classic-0-out")
     # The journal with the most acknowledgements coordinates.
-    equal(move(amqp091_session(ready(front)), [queues[0], queues[0], queues[1]], [queues[2]]), UNKNOWN)
+    equal(move(amqp091_session(front), [queues[0], queues[0], queues[1]], [queues[2]]), UNKNOWN)
     equal(coordinator.process.wait(WITHIN), 86, "the exit code of a fault point")
     participant.restart()
     group.wait_formed()
@@ -185,19 +184,19 @@ def test_a_promoted_standby_has_only_whole_transfers(t):
     load.audit(far, outcomes)
 
 
-def test_commits_work_during_an_upgrade_and_are_atomic_after_it(t, older):
+def test_commits_are_atomic_through_an_upgrade(t, older):
     new, _, old = group = cluster(t, down_after=2, start=False)
-    old.binary = older.program
-    group.start()
+    older.start_mixed(group, old)
     sources = [declare(group, queue, b"1", b"2", b"3") for queue in ("quorum-0-in", "classic-2-in")]
     target, full, probe = (declare(group, queue) for queue in ("quorum-2-out", "full-1-out", "classic-0-probe"))
     wait_whole(group)
     for node in (new, old):
         equal(move(amqp091_session(node), sources, [target]), COMMITTED, f"a commit through {node}")
+        equal((move(amqp091_session(node), [], [probe, full]), content(node, probe)), (REFUSED, []), f"a refused commit through {node}")
     begun_before = amqp091_session(new)
     begun_before.publish(target, b"begun before")
     upgrade(t, group, old)
     wait_whole(group)
-    poll("a refused commit leaves nothing", lambda: move(amqp091_session(new), [], [probe, full]) == REFUSED and not content(new, probe), WITHIN)
+    equal((move(amqp091_session(new), [], [probe, full]), content(new, probe)), (REFUSED, []), "a refused commit after the upgrade")
     equal(move(begun_before, sources, [target]), COMMITTED)
     equal([content(old, queue) for queue in (*sources, target)], [[], [], [b"11", b"22", b"begun before", b"33"]])

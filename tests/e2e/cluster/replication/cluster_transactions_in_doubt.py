@@ -5,7 +5,6 @@ from cluster_harness import cluster
 from cluster_recover import five_with, recover, wait_in_step, wait_online
 from harness import equal, poll, require, skip
 from replicas import WITHIN
-from stomp_clients import ready
 from transacted_clients import REFUSED, amqp091_session, begin_move
 from transfers import OPTIONS, content, declare
 
@@ -23,7 +22,7 @@ def restart_with_fault(t, group, node, point):
 
 def move_until_crash(client, victim, coordinating, prepared, targets):
     """The journal with the most acknowledgements coordinates."""
-    session = begin_move(amqp091_session(ready(client)), [coordinating, coordinating, prepared], targets)
+    session = begin_move(amqp091_session(client), [coordinating, coordinating, prepared], targets)
     equal(victim.process.wait(WITHIN), 86, "the exit code of a fault point")
     session.close()
 
@@ -83,7 +82,7 @@ def test_an_administrator_aborts_a_prepared_transaction(t):
     queues = declare(nodes, "classic-0-in", b"a", b"b"), declare(nodes, "classic-1-in", b"c"), declare(nodes, "classic-2-out")
     participant.api("PUT", "users/anna", {"password": "anna", "tags": "monitoring"}, 201)
     participant.api("PUT", "permissions/%2F/anna", dict.fromkeys(("configure", "write", "read"), ".*"), 201)
-    session = amqp091_session(ready(coordinator))
+    session = amqp091_session(coordinator)
     group.relays.cut(coordinator, unheard)
     begin_move(session, [queues[0], queues[0], queues[1]], [queues[2]])
     prepared, = poll("the transaction is listed", lambda: participant.api("GET", "transactions", user="anna:anna"), WITHIN)
@@ -101,7 +100,7 @@ def test_an_administrator_aborts_a_prepared_transaction(t):
 def test_a_decision_outlives_its_group(t):
     group, (survivor, *lost), (participant, front) = five_with(t, {"orders": QUORUM})
     restart_with_fault(t, group, participant, "tx.finishing")
-    publish(open_channel(t, ready(front)), "orders", b"a", b"b", delivery_mode=2)
+    publish(open_channel(t, front), "orders", b"a", b"b", delivery_mode=2)
     prepared = declare([participant], "classic-0-in", b"c")
     move_until_crash(front, participant, "orders", prepared, ["orders"])
     wait_in_step(front)

@@ -6,16 +6,17 @@ import signal
 from amqp_raw import closed, gone
 from cluster_shards import NO_SPREAD, SPREAD_SOON, ask, service_nodes, steadily, wait_for
 from cluster_turns import confirming
-from harness import equal, poll, require, skip
+from harness import equal, poll, require
 from replicas import WITHIN, wait_whole
 from turn_ledger import declare_turns, ledger_node, tell
 
 
 def booking_nodes(t, shards, options=NO_SPREAD, older=None):
     group = service_nodes(t, options=options, LEDGER_BOOKINGS=str(shards), LEDGER_RELEASE="1")
-    for node in group if older else ():
-        node.binary = older.ledger_node()
-    group.start()
+    if older:
+        older.found(group, older.ledger_node())
+    else:
+        group.start()
     return group
 
 
@@ -71,8 +72,6 @@ def test_the_audit_of_runs_can_fail(_):
 
 def test_each_run_ends_once_through_kills_and_a_rollout(t, older=None):
     """Each round starts 100 runs and kills a node. `--rounds 100` is the long form. With `older`, the rollout also upgrades Posthorn."""
-    if older and older.is_before("0.3.0"):
-        raise skip("that release has no workflows")
     group, rounds = booking_nodes(t, 6, SPREAD_SOON, older), max(t.rounds(6), 6)
     count, rollout = 100 * rounds, rounds // 2 - 1
     declare_turns(group[0])
