@@ -13,13 +13,6 @@ CONTENTS = "docs/README.md"
 # The site has the layout of the source tree, so relative links stay valid.
 SOURCES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "dashboard/icon.svg", "docs/**/*.md",
            "docs/**/*.png", "docs/**/*.svg", "examples/README.md", "examples/*/README.md")
-MOVED = "docs/site/moved.txt"
-# The script keeps the anchor, which a refresh would drop.
-REDIRECT = """<!doctype html><meta charset="utf-8"><title>Moved</title>
-<script>location.replace("{url}" + location.hash)</script>
-<noscript><meta http-equiv="refresh" content="0; url={url}"></noscript>
-<a href="{url}">This page has moved.</a>
-"""
 LANGUAGES = ["C++", "TypeScript", "Python"]
 
 CODE_OR_LINK = re.compile(r"^ *```.*?^ *```$|`[^`]+`|\[(?P<text>(?:[^][]|\[[^]]*\])*)\]\((?P<target>[^()\s]+)\)", re.M | re.S)
@@ -86,19 +79,6 @@ def site_tabs(group, page):
     return before + "".join(f'\n=== "{label}"{textwrap.indent(body, "    ")}' for label, body in zip(labels, bodies))
 
 
-def write_redirects(manual):
-    """Writes a page at each former address, which leads to the present one."""
-    for line in re.findall(r"(?m)^[^#\n].*", (ROOT / MOVED).read_text("utf-8")):
-        old, new = (manual / Path(name).with_suffix(".html") for name in line.split())
-        if not new.exists():
-            log.warning("%s redirects to %s, which is not a page", MOVED, line.split()[1])
-        elif old.exists():
-            log.warning("%s redirects from %s, which is in use", MOVED, line.split()[0])
-        else:
-            old.parent.mkdir(parents=True, exist_ok=True)
-            old.write_text(REDIRECT.format(url=os.path.relpath(new, old.parent)), "utf-8")
-
-
 def on_config(config):
     config["nav"] = navigation()
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
@@ -128,7 +108,7 @@ def on_page_content(html, **_):
 
 
 def on_post_build(config):
-    """Checks the anchors, which MkDocs 1.4 does not, and that no page loads from another host. Then adds the redirects."""
+    """Checks the anchors, which MkDocs 1.4 does not, and that no page loads from another host."""
     site = Path(config["site_dir"]).resolve()
     pages = {path: path.read_text("utf-8") for path in site.rglob("*.html")}
     for path, html in pages.items():
@@ -137,4 +117,3 @@ def on_post_build(config):
         for target, anchor in set(re.findall(r'<a [^>]*href="([^":#]*)#([^"]+)"', html)):
             if f'id="{unquote(anchor)}"' not in pages.get((path.parent / (target or path.name)).resolve(), ""):
                 log.warning("%s links to %s#%s, but there is no such heading", path.relative_to(site), target, anchor)
-    write_redirects(site / "docs")

@@ -15,7 +15,6 @@ if [[ ${1:-} != --self-test ]]; then
   build_site || fail 'the site does not build'
   grep -q '>Python</label>' "$scratch/site/docs/services/actors.html" || fail 'the site has no tabs'
   grep -q 'docs/services/workflows.html#updates' "$scratch/site/search/search_index.json" || fail 'the search index lacks a section'
-  grep -q 'url=services/actors.html' "$scratch/site/docs/actors.html" || fail 'a former address does not redirect'
   exit
 fi
 
@@ -23,11 +22,9 @@ cp -R --parents docs/site "$scratch"
 cd "$scratch"
 mkdir docs/start
 touch docs/{README,start/unlisted}.md
-echo 'old.md start/none.md' >docs/site/moved.txt
 printf '%s\n\n' '[a](none.md) [b](docs/README.md#none) ![c](https://example.org/c.png)' \
   '<!-- tabs -->' '**C++**' '<!-- end of tabs -->' '<!-- tabs -->' >README.md
 if build_site; then fail 'a site with faults was built'; fi
-for text in 'is not listed' 'does not exist' 'no such heading' 'from another host' 'has the tabs' 'without a beginning or an end' \
-  'which is not a page'; do
+for text in 'is not listed' 'does not exist' 'no such heading' 'from another host' 'has the tabs' 'without a beginning or an end'; do
   grep -qF "$text" log || fail "a planted fault was not found: $text"
 done
