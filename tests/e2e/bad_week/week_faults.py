@@ -4,15 +4,16 @@ import os
 import shutil
 import time
 
-from cluster_backup import found_with, restore
+from cluster_backup import restore
 from cluster_harness import cluster
-from harness import equal, poll
+from harness import equal, poll, require
 from relays import KINDS
+from replicas import WITHIN
 from week_books import read_store, violations
-from week_monitor import PATIENCE
 from week_shop import SERVICES, Shop
 
 HOUR = 3_600_000
+RELEASE_ABSENCE_MAX = 60  # In seconds: `release_table::absence_max`.
 NODE_IS_AWAY = ("node_down", "no_majority", "no_leader", "stalled")
 FAULTS = {}  # A function, and the codes of the problems that may explain a standstill in it.
 
@@ -126,14 +127,15 @@ def killed_node(week):
 
 @fault("no_worker", *NODE_IS_AWAY)
 def everything_killed(week):
+    """No node stores which releases have ended. After its start it waits for the workers of each, and so do the runs of that release."""
     for each in (*week.group, *(each for workers in week.shop.workers.values() for each in workers)):
         each.process.kill()
     week.shop.web.kill()
     week.group.stop()
     week.start_nodes()
-    # No node remembers which releases have ended, so each waits a minute for their workers.
-    week.monitor.later_causes["no_worker"] = time.monotonic() + 60
     week.shop.web.start()
+    week.monitor.hold(RELEASE_ABSENCE_MAX)
+    week.monitor.causes = NODE_IS_AWAY
 
 
 @fault()
@@ -149,17 +151,31 @@ def new_disk(week):
     week.start_nodes()
 
 
+def _start_restored(node, has_started):
+    """A founder first gives each actor and message a new id, which takes longer the more the store has. It must keep logging its progress."""
+    def report_count():
+        require(not node.exited(), f"the restored node has ended: {node.log()[-2000:]}")
+        return node.log().count("the store is being read")
+    node.spawn()
+    while not has_started():
+        seen = report_count()
+        poll("the restored node starts, or logs its progress", lambda seen=seen: report_count() > seen or has_started(), WITHIN, 0.1)
+
+
 @contextlib.contextmanager
 def _restored(week, backup):
     """The backup runs on three new nodes or on one, with workers of its own."""
     t, label = week.t, week.t.unique("copy")
-    copy = cluster(t, week.chance.choice((1, 3)), week.group.options, start=False, label=label, listeners=["kafka"])
+    options = [*week.group.options, "--cluster-spread-after", "1s"]
+    copy = cluster(t, week.chance.choice((1, 3)), options, start=False, label=label, listeners=["kafka"])
+    first = copy[0]
+    restore(t, backup, first)
     if len(copy) == 1:
-        copy[0].is_clustered = False
-        restore(t, backup, copy[0])
-        copy[0].start(PATIENCE)
+        first.is_clustered, first.options = False, list(week.group.options)
+        _start_restored(first, first.healthy)
     else:
-        found_with(t, backup, copy, PATIENCE)
+        _start_restored(first, lambda: "the node waits for its cluster" in first.log())
+        copy.start()
     shop = Shop(t, copy, week.monitor, label + "-files")
     shop.releases = dict(week.shop.releases)
     for service in SERVICES:
@@ -171,14 +187,11 @@ def _restored(week, backup):
     shutil.rmtree(copy.directory)
 
 
-def _await_no_problem(copy):
-    """A new cluster spreads its leaders, and each transfer is listed for a moment. The copy has no clients to take from its queues."""
-    def listed():
-        return [each for each in copy.ask("GET", "/api/problems") if each["code"] != "nobody_takes"]
-    try:
-        poll("the restored copy lists no problem", lambda: not listed(), 180, 0.2)
-    except AssertionError as error:
-        raise AssertionError(f"{error}: {listed()}") from None
+def _require_no_problem(copy):
+    """A new cluster spreads its leaders. A new leader lists `few_replicas` until each follower has replied to it once."""
+    poll("the restored copy has spread its leaders", lambda: not any(node.api("GET", "cluster")["spreading"] for node in copy.nodes), WITHIN, 0.2)
+    # The copy has no clients, so nobody takes from its queues.
+    equal([each for each in copy.ask("GET", "/api/problems") if each["code"] != "nobody_takes"], [], "the problems of the restored copy")
 
 
 @fault()
@@ -193,5 +206,5 @@ def backup_restored_elsewhere(week):
             week.monitor.until(f"each {workflow} of the copy ends", lambda path=path: shop.ask("GET", path)["count"] == 0, interval=0.5)
         equal(violations(read_store(shop), before, after), {}, "broken rules in the restored copy")
         week.load.money.audit(shop.nodes[0], outcomes)
-        _await_no_problem(shop)
+        _require_no_problem(shop)
     shutil.rmtree(backup)

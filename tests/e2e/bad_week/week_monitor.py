@@ -36,7 +36,6 @@ class Monitor:
         self.group, self.over, self.failures = group, threading.Event(), []
         self.waits, self.listed, self.seen = {}, {}, collections.Counter()
         self.causes, self.explained_at = (), 0.0  # `causes` are the codes of the problems that the current fault may bring.
-        self.later_causes = {}  # An earlier fault may bring these codes until these times.
         self.is_upgraded, self.memory_peak, self.longest_wait = False, 0, (0.0, "")
         t.on_exit(self.over.set)
         self.repeat(self._check, 0.25)
@@ -110,7 +109,7 @@ class Monitor:
             return
         self.listed[node] = found
         self.seen.update({each["code"] for each in found})
-        if any(each["code"] in self.causes or time.monotonic() < self.later_causes.get(each["code"], 0) for each in found):
+        if any(each["code"] in self.causes for each in found):
             self.explained_at = time.monotonic()
 
     def _check(self):

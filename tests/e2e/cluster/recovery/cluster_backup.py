@@ -148,10 +148,10 @@ def alone_with(t, backup, label="alone"):
     return node
 
 
-def found_with(t, backup, group, within=WITHIN):
+def found_with(t, backup, group):
     restore(t, backup, group[0])
     group[0].spawn()
-    poll("the restored node waits", lambda: "the node waits for its cluster" in group[0].log(), within)
+    poll("the restored node waits", lambda: "the node waits for its cluster" in group[0].log(), WITHIN)
     group.start()
 
 
