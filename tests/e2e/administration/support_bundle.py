@@ -7,6 +7,7 @@ import tarfile
 import threading
 import tomllib
 
+from clocks import DISTANT_CRON
 from cluster_harness import cluster, write_secret
 from harness import equal, poll, require
 from management import door
@@ -87,7 +88,7 @@ def plant_in_service(t, node):
     for path in ("card/2/fail", "order/1/start"):
         equal(request(node.http_port, f"/actors/{path}?wait=0", {"name": "QUOTED-in-error"})[0], 202)
     for name, value in (("a", PIN), ("b", {"name": "PLANTED-input"})):
-        door(node).ask("PUT", "schedules/" + name, {"cron": "0 0 29 2 *", "workflow": "order", "input": value}, 201)
+        door(node).ask("PUT", "schedules/" + name, {"cron": DISTANT_CRON, "workflow": "order", "input": value}, 201)
     job = {"action": "cancel", "filter": {"workflow": "order", "attributes": {"name": "PLANTED-filter"}}}
     contains(request(node.http_port, "/api/jobs", job)[1], "id")
     poll("both errors are problems", lambda: sum("QUOTED" in one["reason"] for one in door(node).ask("GET", "problems")) >= 2, 60)

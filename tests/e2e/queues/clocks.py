@@ -2,10 +2,12 @@
 import mmap
 import os
 import struct
+import time
 
 from harness import equal, poll, require
 
 HOUR = 3_600_000
+DISTANT_CRON = f"0 0 1 {(time.gmtime().tm_mon + 5) % 12 + 1} *"  # It is not due for months, whenever a test runs.
 
 
 class clocks:

@@ -2,6 +2,7 @@
 from typing import Any
 
 from applications import GUEST, WITHIN, call, request, wait_for_run
+from clocks import DISTANT_CRON
 from cluster_harness import cluster
 from harness import equal, poll
 from long_calls import fails_with, served, start, wait_for_limit
@@ -84,7 +85,7 @@ def test_parents_callers_children_and_schedules_learn_of_it(t: Any) -> None:
     poll("the run stops", lambda: any(each["code"] == "workflow_stopped" for each in node.api("GET", "problems")), WITHIN)
     urls = [begin(node, "junk/asked", "read"), *(call(node, "junk/asked/bid?wait=0", {}, user=GUEST).headers["Location"] for _ in range(2))]
     wait_for_run(node, "junk/asked", "running", "sleep")
-    node.api("PUT", "schedules/rare", {"cron": "0 0 29 2 *", "workflow": "junk", "input": {}}, 201)
+    node.api("PUT", "schedules/rare", {"cron": DISTANT_CRON, "workflow": "junk", "input": {}}, 201)
     wait_for_run(node, node.api("POST", "schedules/rare/run", {})["to"], "running", "sleep")
 
     command(t, node, "actors", "forget", "junk/", "--prefix")

@@ -1,6 +1,7 @@
 """Schedules over HTTP and on the command line, with their permissions and definitions: docs/services/schedules.md."""
 import json
 
+from clocks import DISTANT_CRON
 from cluster_harness import cluster
 from harness import equal, poll, require
 from service_api import command, contains, request
@@ -18,7 +19,7 @@ const diary = actor('diary', {
 const job = workflow('job', async (w, input) => w.send(diary, 'runs').note(input));
 await serve('office', [diary, job], { shards: 2 });
 """
-RARE = {"cron": "0 0 29 2 *", "workflow": "job"}
+RARE = {"cron": DISTANT_CRON, "workflow": "job"}
 EACH_SECOND = {"cron": "* * * * * *", "time_field": "at", "overlap": "allow", "missed": "all"}
 NOTES = {**EACH_SECOND, "to": "diary/messages", "type": "note"}
 

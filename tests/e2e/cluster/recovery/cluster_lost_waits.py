@@ -1,4 +1,5 @@
 """Runs and calls that wait during a promotion or a restore: docs/operating/recovery.md."""
+from clocks import DISTANT_CRON
 from cluster_backup import alone_with, back_up
 from cluster_harness import cluster
 from cluster_standby import add_standbys, metric, promote, promote_when_alone, shown, start_following, wait_followed
@@ -149,15 +150,15 @@ def test_a_promoted_standby_has_whole_transfers(t):
 
 def test_a_schedule_does_not_wait_for_a_lost_run(t):
     node, lost = two_services(t)
-    node.api("PUT", "schedules/leap", {"cron": "0 0 29 2 *", "workflow": "part"}, 201)
-    command(t, node, "schedules", "run", "leap")
+    node.api("PUT", "schedules/rare", {"cron": DISTANT_CRON, "workflow": "part"}, 201)
+    command(t, node, "schedules", "run", "rare")
     poll("the run has started", lambda: "running" in command(t, node, "workflows", "list", "part"), WITHIN, 0.1)
-    equal(node.api("GET", "schedules/leap")["running"], 1)
+    equal(node.api("GET", "schedules/rare")["running"], 1)
     lost.kill()
     node.wait_down(lost)
     promote(node, "--force")
-    poll("the firing has ended", lambda: request(node.http_port, "/api/schedules/leap")[1].get("running") == 0, WITHIN, 0.1)
-    equal(node.api("GET", "schedules/leap")["fired"], 1)
+    poll("the firing has ended", lambda: request(node.http_port, "/api/schedules/rare")[1].get("running") == 0, WITHIN, 0.1)
+    equal(node.api("GET", "schedules/rare")["fired"], 1)
 
 
 def test_the_recovery_of_a_shard_makes_other_shards_check_their_waits(t):
