@@ -21,14 +21,10 @@ export async function postOnce<T>(path: string, body: object, isPending?: (reply
     return reply;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    // A cluster takes no keys while one of its members is too old for them.
-    const lacksKeys = error.status === 503 && error.reason.includes('Idempotency-Key');
-    if (!lacksKeys && (error.status < 400 || error.status >= 500))
+    if (error.status < 400 || error.status >= 500)
       throw new ApiError(error.status, `${error.reason}. If you send the same again, it takes effect only once.`);
     // A refused repetition says nothing about the first attempt.
-    if (wasOpen && !lacksKeys) throw error;
-    openKeys.delete(request);
-    if (lacksKeys) return askExact('POST', path, body);
+    if (!wasOpen) openKeys.delete(request);
     throw error;
   }
 }

@@ -88,8 +88,8 @@ export function bodyOf(message: Message): Body {
 }
 
 export interface DeathGroup {
-  /** How many of them a workflow has handled. An older node leaves it out. */
-  handled?: number;
+  /** How many of them a workflow has handled. */
+  handled: number;
   reason: string;
   queue: string;
   text: string;

@@ -27,8 +27,7 @@ export interface MovePlan {
   bytes: number;
   targets: { queue: string; count: number }[];
   to_others: number;
-  /** A node of an older release omits this. */
-  grouped_targets?: Target[];
+  grouped_targets: Target[];
   moved_before: number;
   kept: number;
   why?: string;
@@ -74,7 +73,7 @@ export function targetsOf(plan: MovePlan): {
   others: number;
 } {
   const sum = (all: Target[]) => all.reduce((total, one) => total + one.count, 0);
-  const shown = [...(plan.grouped_targets ?? plan.targets)].sort((a, b) => b.count - a.count).slice(0, 4);
+  const shown = [...plan.grouped_targets].sort((a, b) => b.count - a.count).slice(0, 4);
   const nameOf = (one: Target) =>
     'kind' in one
       ? counted(one.actors, `${shortened(one.kind)} actor`)

@@ -90,7 +90,7 @@ export interface Problem {
 /** These count since the node's start. */
 export type TurnCounter = 'turns' | 'failed_turns' | 'runs_started' | 'runs_completed' | 'runs_failed';
 
-/** A node that does not reply has only `running`, and one of an older release has no resources. */
+/** A node that does not reply has only `running`. */
 export type NodeHealth = { running: boolean } & Partial<
   Record<
     | 'in'

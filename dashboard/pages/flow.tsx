@@ -294,25 +294,21 @@ function LinkProblems({ map: { boxes, omitted } }: { map: FlowMap }) {
 
 /** The node says how often its map is renewed: less often if it is large. */
 function useFlow(node: string | null, role: string | null, name: string) {
-  const pathOf = (wanted?: string) => `/api/flow${queryOf({ node, role, name, roles: wanted })}`;
+  const path = `/api/flow${queryOf({ node, role, name, roles: 'all' })}`;
   let last: FlowMap;
   let due = 0;
   const read = async (signal: AbortSignal) => {
-    const askMap = (wanted?: string) => ask<Omit<FlowMap, 'omitted'>>('GET', pathOf(wanted), undefined, { signal });
     if (Date.now() >= due) {
       const [map, links] = await Promise.all([
-        // Behind a load balancer, a node of an older release may get these requests.
-        askMap('all').catch(error => (error.status === 400 ? askMap() : Promise.reject(error))),
-        ask<Link[]>('GET', `/api/links${queryOf({ node })}`, undefined, { signal }).catch(error =>
-          error.status === 404 ? [] : Promise.reject(error),
-        ),
+        ask<Omit<FlowMap, 'omitted'>>('GET', path, undefined, { signal }),
+        ask<Link[]>('GET', `/api/links${queryOf({ node })}`, undefined, { signal }),
       ]);
       last = { ...map, ...withLinks(map, links, name) };
       due = Date.now() + last.refresh_ms - 100;
     }
     return last;
   };
-  return usePoll(read, pathOf()).answer.value;
+  return usePoll(read, path).answer.value;
 }
 
 export function Flow() {

@@ -18,7 +18,7 @@ function placeOf(layout: Layout, index: number) {
 
 function stateOf({ node, outage, root }: Tree, top: Supervisor, isShort: boolean): string {
   if (outage?.status === 503) return root && !isShort ? 'down, last picture' : 'down';
-  if (outage) return outage.status === 501 ? 'older version' : outage.reason;
+  if (outage) return outage.reason;
   const part = top.parts.find(one => one.node === node);
   const total = part ? totalOf(part) : 0;
   return !root ? '…' : isShort ? count(total) : counted(total, 'actor');

@@ -45,25 +45,24 @@ interface Step extends Part {
   heartbeat?: { at: number; attempt: number; progress: unknown };
 }
 
-/** A leader of an older version leaves out the optional fields. */
 interface Run extends Part {
   problem: string | null;
   retries: number;
   progress: Value;
   steps: Step[];
   next: number | null;
-  links?: RunLink[];
-  links_complete?: boolean;
-  execution?: string;
-  step_count?: number;
-  queued_signals?: number;
-  waits_for?: Step[];
-  failed_compensations?: Step[];
-  unread_signals?: Value[];
-  open_updates?: number;
-  resets?: number;
-  cleaning_up?: boolean;
-  attributes?: Record<string, string>;
+  links: RunLink[];
+  links_complete: boolean;
+  execution: string;
+  step_count: number;
+  queued_signals: number;
+  waits_for: Step[];
+  failed_compensations: Step[];
+  unread_signals: Value[];
+  open_updates: number;
+  resets: number;
+  cleaning_up: boolean;
+  attributes: Record<string, string>;
   outputs?: string[];
 }
 
@@ -116,7 +115,7 @@ function Heartbeat({ of: { heartbeat, ended_at } }: { of: Step }) {
   );
 }
 
-function Attributes({ workflow, of = {} }: { workflow: string; of: Run['attributes'] }) {
+function Attributes({ workflow, of }: { workflow: string; of: Run['attributes'] }) {
   return (
     <p class="acts attributes">
       {Object.entries(of).map(([name, value]) => (
@@ -161,8 +160,8 @@ function Values({ of }: { of: Record<string, Value> }) {
 function Actions({ name, path, run }: { name: string; path: string; run: Run }) {
   const hasUpdates = useKinds().value?.some(kind => name.startsWith(`${kind.name}/`) && kind.updates?.length);
   const askToSend = (what: 'signal' | 'update') =>
-    openSheet(<RunMessage name={name} what={what} awaited={run.waits_for?.find(step => step.kind === what)?.name} />);
-  const skippable = (run.state === 'compensating' ? run.waits_for : run.failed_compensations)?.[0];
+    openSheet(<RunMessage name={name} what={what} awaited={run.waits_for.find(step => step.kind === what)?.name} />);
+  const skippable = (run.state === 'compensating' ? run.waits_for : run.failed_compensations)[0];
   const retry = async () => {
     await ask('POST', `${path}/retry`, {});
     return `${shortened(name)} is being retried`;
@@ -352,7 +351,7 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
                   )}
                 </div>
               )}
-              {run.waits_for?.map(step => (
+              {run.waits_for.map(step => (
                 <p key={step.number} class="waiting">
                   Waits for step {step.number}: <b>{titleOf(step)}</b>
                   {step.due_at &&
@@ -364,17 +363,17 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
               <Strip
                 figures={{
                   duration: run.started_at ? elapsed(run.started_at, run.ended_at) : '–',
-                  steps: count(run.step_count ?? run.steps.length),
+                  steps: count(run.step_count),
                   'retries of the run': count(run.retries),
-                  'queued signals': count(run.queued_signals ?? 0),
+                  'queued signals': count(run.queued_signals),
                   ...(run.open_updates && { 'open updates': count(run.open_updates) }),
                   ...(run.resets && { resets: count(run.resets) }),
                 }}
               />
-              {run.links && <RunLinks from={name} all={run.links} isComplete={!!run.links_complete} />}
+              <RunLinks from={name} all={run.links} isComplete={run.links_complete} />
               <Attributes workflow={kind} of={run.attributes} />
               <Values of={{ input: run.input, progress: run.progress, result: run.result }} />
-              {run.unread_signals?.map((unread, n) => (
+              {run.unread_signals.map((unread, n) => (
                 <Values key={n} of={{ unread }} />
               ))}
               {run.outputs && (
@@ -390,7 +389,7 @@ export function WorkflowRun({ kind, id }: { kind: string; id: string }) {
               <div class="acts">
                 {after > 0 && turnTo('Earlier steps', after - 100)}
                 {run.next && turnTo('Later steps', run.next)}
-                {run.next && run.step_count && turnTo('Last steps', run.step_count - 100)}
+                {run.next && turnTo('Last steps', run.step_count - 100)}
               </div>
             </>
           )}

@@ -92,14 +92,14 @@ test('a chart has an axis before it has values', () => {
   }
 });
 
-test('the rate of turns leaves out a node that has restarted, and one of an older release', () => {
+test('the rate of turns leaves out a node that has restarted, and one that does not reply', () => {
   const node = (uptime_ms: number, turns: number) => ({ running: true, uptime_ms, turns });
   const all = [
-    { at: 0, nodes: { a: node(1000, 10), b: node(9000, 500), old: { running: true, uptime_ms: 1000 } } },
-    { at: 2000, nodes: { a: node(3000, 30), b: node(500, 2), old: { running: true, uptime_ms: 3000 } } },
+    { at: 0, nodes: { a: node(1000, 10), b: node(9000, 500), down: { running: false } } },
+    { at: 2000, nodes: { a: node(3000, 30), b: node(500, 2), down: { running: false } } },
   ];
   assert.deepEqual(ratesOf(all, null, 'turns'), [null, 10]);
   const repeated = { at: 1000, nodes: { a: node(2000, 20), b: node(9000, 500) } };
   assert.deepEqual(ratesOf([all[0]!, repeated], null, 'turns'), [null, null]);
-  assert.deepEqual(ratesOf(all, 'old', 'turns'), [null, null]);
+  assert.deepEqual(ratesOf(all, 'down', 'turns'), [null, null]);
 });
