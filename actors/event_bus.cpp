@@ -2,6 +2,8 @@
 
 #include "actors/supervisor.hpp"
 
+#include <caf/telemetry/counter.hpp>
+
 #include <algorithm>
 #include <condition_variable>
 #include <deque>

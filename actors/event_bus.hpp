@@ -10,10 +10,8 @@
 // Errors    a callback that throws is logged and called again for the next event.
 #pragma once
 
+#include "actors/caf_declarations.hpp"
 #include "actors/supervisor_state.hpp"
-
-#include <caf/fwd.hpp>
-#include <caf/telemetry/counter.hpp>
 
 #include <cstddef>
 #include <cstdint>

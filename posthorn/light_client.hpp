@@ -18,7 +18,7 @@
 
 #include "client/light_link.hpp"
 #include "client/light_settings.hpp"
-#include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/queue/mailbox_rules.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/turn.hpp"
 
@@ -161,9 +161,7 @@ public:
   }
 
   // Declares a durable queue, whose rules are then fixed. Returns `refused` if it exists with other rules.
-  [[nodiscard]] result<void> declare_queue(std::string_view name, const mailbox_rules& rules = {}) {
-    return link_->declare_queue(name, arguments_of(rules));
-  }
+  [[nodiscard]] result<void> declare_queue(std::string_view name, const mailbox_rules& rules = {});
   // Declares a replicated queue. Its only arguments are the queue type and `arguments`, so it matches the
   // declarations of other AMQP clients.
   [[nodiscard]] result<void> declare_quorum_queue(std::string_view name, field_table arguments = {}) {

@@ -3,7 +3,7 @@ posthorn_api = static_library('posthorn_api',
   'activity.cpp', 'workflow_kind.cpp', 'deploy_check.cpp', 'run_calls.cpp', 'run_search.cpp',
   'actor_search.cpp', 'answer.cpp', 'durable.cpp', 'node.cpp', 'service.cpp', 'turn.cpp',
   'call_limits.cpp', 'schedules.cpp', 'client.cpp', 'list_position.cpp', 'stored_states.cpp',
-  'output_events.cpp', 'tokens.cpp', 'watches.cpp',
+  'output_events.cpp', 'tokens.cpp', 'watches.cpp', 'lease.cpp', 'light_client.cpp', 'listen.cpp',
   include_directories: root_inc, dependencies: [management_dep, capnp_dep, capnp_json_dep, caf_dep, boost_dep],
   override_options: hot_code, cpp_pch: small_pch['broker'])
 # clang 14 cannot compile an inline coroutine, and so a workflow, with this check of UndefinedBehaviorSanitizer.

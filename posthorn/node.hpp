@@ -13,6 +13,8 @@
 
 #include "posthorn/standard.hpp"
 
+#include "actors/caf_declarations.hpp"
+#include "broker/auth/auth_settings.hpp"
 #include "broker/broker_settings.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "broker/telemetry/trace_context.hpp"
@@ -22,6 +24,7 @@
 #include "posthorn/activity.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/durable.hpp"
+#include "posthorn/events.hpp"
 #include "posthorn/past_event.hpp"
 #include "posthorn/router.hpp"
 #include "posthorn/run_calls.hpp"
@@ -38,23 +41,17 @@
 #include <utility>
 #include <vector>
 
-namespace caf {
-class actor_system;
-}
-
 namespace posthorn {
 
-// The functions that take or return these types need their headers, too: posthorn/node.hpp includes all of them.
+// A caller of `supervise`, `find_actor`, `offer`, `tree` or `system` includes posthorn/supervision.hpp, which defines
+// their types.
 class actor_reference;
 class child;
 class group;
 class http_door;
 class plain_actors;
-class subscription;
 class supervised_group;
 class supervisor;
-struct event;
-struct event_filter;
 namespace cluster {
 class cluster_node;
 class remote_actors;

@@ -1,4 +1,5 @@
-// Supervisors for your own CAF actors, in the node's tree at /user, as Erlang/OTP has them.
+// Supervisors for your own CAF actors, in the node's tree at /user, as Erlang/OTP has them. This is the only
+// header of the API that includes CAF.
 //
 //   auto workers = node.supervise(
 //       posthorn::group("workers", posthorn::strategy::one_for_all)
@@ -27,6 +28,8 @@
 #include "posthorn/standard.hpp"
 
 #include "actors/plain_actors.hpp"
+#include "broker/broker.hpp"
+#include "posthorn/node.hpp"
 
 #include <chrono>
 #include <concepts>

@@ -20,6 +20,8 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/calling_user.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/properties.hpp"
 #include "posthorn/handles.hpp"
 #include "posthorn/output.hpp"
 #include "posthorn/retry_policy.hpp"

@@ -9,6 +9,7 @@
 #include "broker/broker.hpp"
 #include "gateway/core/client_report.hpp"
 #include "gateway/core/connection_counts.hpp"
+#include "gateway/core/listeners.hpp"
 #include "gateway/core/server_settings.hpp"
 
 #include <chrono>
@@ -20,22 +21,6 @@
 #include <vector>
 
 namespace posthorn::gateway {
-
-// The number of connections and channels that are open now.
-struct server_counts {
-  std::uint64_t connections = 0;  // that are logged in or about to
-  std::uint64_t channels = 0;     // of all of them
-  std::uint64_t turns_cut = 0;    // since the start: how often one had to let others go first
-};
-
-// A listener that is open.
-struct listener_report {
-  std::string protocol;       // "amqp091", "amqp10", "mqtt", "stomp", "kafka" or "zmtp"
-  bool is_websocket = false;  // It serves the protocol over WebSocket.
-  bool is_tls = false;        // It requires TLS.
-  std::string host;           // as configured
-  std::uint16_t port = 0;     // never 0
-};
 
 // Serves the protocols of its settings on one set of I/O threads.
 class server {

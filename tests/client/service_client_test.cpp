@@ -4,7 +4,7 @@
 #include "gateway/amqp091/server.hpp"
 #include "gateway/worker/gateway.hpp"
 #include "posthorn/deploy_check.hpp"
-#include "posthorn/http.hpp"
+#include "posthorn/listen.hpp"
 #include "posthorn/node.hpp"
 #include "posthorn/serve.hpp"
 #include "posthorn/stored_states.hpp"

@@ -6,9 +6,8 @@
 // With SHOP_HAS_CARTS in its environment it has a second kind, which uses events, reminders, timers and answers.
 #include "shop.capnp.h"
 
-#include <posthorn/amqp.hpp>
 #include <posthorn/events.hpp>
-#include <posthorn/http.hpp>
+#include <posthorn/listen.hpp>
 #include <posthorn/node.hpp>
 #include <posthorn/supervision.hpp>
 

@@ -1,24 +1,10 @@
-// Uses the templates of the slim headers and includes no other header of the API, so it compiles only if they are complete.
-// check.sh also lists what it includes, which must not be CAF, Asio or Boost.JSON.
-#include <durable/lease.capnp.h>
-#include <posthorn/activity.hpp>
-#include <posthorn/answer.hpp>
-#include <posthorn/call_limits.hpp>
-#include <posthorn/client.hpp>
+// Uses the templates and types that the manual shows, with only the headers that it names, so it compiles only if they are
+// complete. check.sh also lists what it includes, which must not be CAF, Asio, Boost.JSON or LMDB.
 #include <posthorn/deploy_check.hpp>
-#include <posthorn/durable.hpp>
-#include <posthorn/http.hpp>
-#include <posthorn/node.hpp>
+#include <posthorn/light_client.hpp>
 #include <posthorn/posthorn.hpp>
-#include <posthorn/router.hpp>
-#include <posthorn/run.hpp>
-#include <posthorn/run_search.hpp>
-#include <posthorn/schedules.hpp>
-#include <posthorn/service.hpp>
-#include <posthorn/stored_states.hpp>
 #include <posthorn/test_cluster.hpp>
 #include <posthorn/testing.hpp>
-#include <posthorn/turn.hpp>
 
 #include <chrono>
 
@@ -36,6 +22,7 @@ void handle(posthorn::turn<note>& turn, note::Reader) {
   (void)turn.ask<note, note>("kind/2", second, fill, fill);
   turn.remind<note>("later", second, fill);
   turn.after<note>("soon", second, fill);
+  (void)posthorn::decode_table(posthorn::headers_of(turn.raw().message().properties()));
   turn.reply(turn.state());
 }
 
@@ -72,7 +59,38 @@ void use_node() {
   (void)node.problems().size();
   (void)node.update_with_start<note, note, note>("run/1", fill, fill);
   (void)posthorn::check_runs("runs.jsonl", kind());
-  (void)posthorn::listen_for_http(node, {.port = 0});
+  (void)node.add(posthorn::leases());
+  (void)node.on_event([](const posthorn::event& one) { (void)to_string(one.kind); },
+                      {.below = "/user", .kinds = {posthorn::event_kind::failed}});
+  (void)node.broker().node_name();
+  (void)node.broker().reload_keys({});
+  (void)posthorn::node::start({.auth = std::make_shared<posthorn::auth_settings>()});
+}
+
+void use_listeners(posthorn::node& node) {
+  const auto amqp =
+      posthorn::listen_for_amqp(
+          node,
+          {.host = "127.0.0.1",
+           .port = 0,
+           .protocols = {posthorn::mqtt_protocol({.port = 0}, {.vhost = "/"}), posthorn::stomp_protocol(),
+                         posthorn::amqp10_protocol({.web_port = 0}), posthorn::kafka_protocol({.port = 0}),
+                         posthorn::zmtp_protocol({{.serves = {.queue = "jobs"}}}),
+                         posthorn::worker_protocol()}})
+          .value();
+  (void)posthorn::listen_for_http(node, {.port = 0}, amqp.get()).value()->port();
+  (void)posthorn::listener_port(*amqp, "mqtt");
+  (void)amqp->counts().connections;
+  amqp->stop(second);
+}
+
+void use_worker() { (void)posthorn::serve({}, posthorn::service("all").with(kind())); }
+
+void use_light_client() {
+  const auto client = posthorn::light_client::connect({.addresses = {"host:1"}}).value();
+  (void)client->declare_queue("queue", {.length_max = 1});
+  (void)client->ask<note, note>("kind/1", second, fill);
+  (void)client->consume<note>("queue", 1, [](note::Reader, posthorn::light_message&) {});
 }
 
 void use_client() {

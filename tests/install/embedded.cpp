@@ -2,13 +2,9 @@
 // own, and a durable one. Then its node founds a cluster.
 //
 // usage: embedded [clash]    (clash: another part of it has taken a type id of the node's, and the node says so)
-#include <posthorn/amqp.hpp>
-#include <posthorn/amqp10.hpp>
 #include <posthorn/light_client.hpp>
-#include <posthorn/node.hpp>
+#include <posthorn/posthorn.hpp>
 #include <posthorn/supervision.hpp>
-#include <posthorn/workers.hpp>
-#include <posthorn/zmtp.hpp>
 
 #include "mailbox/envelope.capnp.h"
 
@@ -91,6 +87,17 @@ bool answers_a_light_client(posthorn::node& node) {
   return client && (*client)->ask<note, note>("notes/first", 10s, [](note::Builder) {});
 }
 
+bool supervises_an_actor(posthorn::node& node) {
+  const auto workers = node.supervise(posthorn::group("workers").with(
+      posthorn::child("doubler", [](caf::actor_system& system) { return system.spawn(double_it); })));
+  if (!workers || !node.find_actor("/user/workers/doubler")) return false;
+  bool is_listed = false;
+  (void)node.tree().walk("/user", 100, [&](const posthorn::actor_report& one) {
+    is_listed = is_listed || one.path == "/user/workers/doubler";
+  });
+  return is_listed;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -105,7 +112,7 @@ int main(int count, char** arguments) {
     return started ? 1 : 0;
   }
   int answer = 0;
-  bool echoed = false;
+  bool echoed = false, has_supervised = false;
   {
     auto started = posthorn::node::start({.data_directory = directory});
     if (!started || !(*started)->add(notes())) return 1;
@@ -119,9 +126,10 @@ int main(int count, char** arguments) {
                                     [](note::Builder m) { m.setBody(kj::StringPtr("hello").asBytes()); });
     echoed =
         got && (*got)->get().getBody() == kj::StringPtr("hello").asBytes() && answers_a_light_client(node);
+    has_supervised = supervises_an_actor(node);
   }
   const bool has_founded = founds_a_cluster(directory);
   std::filesystem::remove_all(directory);
   std::printf("%d %s\n", answer, echoed ? "hello" : "no answer");
-  return answer == 42 && echoed && has_founded ? 0 : 1;
+  return answer == 42 && echoed && has_supervised && has_founded ? 0 : 1;
 }

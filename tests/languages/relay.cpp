@@ -4,10 +4,8 @@
 //        relay DIRECTORY PORT HTTP_PORT  in a node of its own
 #include "relay.capnp.h"
 
-#include "posthorn/amqp.hpp"
-#include "posthorn/http.hpp"
+#include "posthorn/listen.hpp"
 #include "posthorn/serve.hpp"
-#include "posthorn/workers.hpp"
 #include "posthorn/workflow_kind.hpp"
 
 #include <unistd.h>

@@ -4,8 +4,7 @@
 // "receipts". The workflow "booking" asks "show/s7", calls "card", sleeps, and asks again.
 //
 // It takes these options of posthornd: --amqp, --http, --data-dir and --otlp-endpoint.
-#include "posthorn/amqp.hpp"
-#include "posthorn/http.hpp"
+#include "posthorn/listen.hpp"
 #include "posthorn/workflow_kind.hpp"
 #include "tests/traced_node/traced.capnp.h"
 
