@@ -7,7 +7,7 @@ amqp_client = static_library('amqp_client',
 amqp_client_dep = declare_dependency(link_with: amqp_client, include_directories: root_inc,
   dependencies: [amqp091_codec_dep, net_dep])
 
-client = static_library('client', 'amqp_link.cpp', 'saved_stream.cpp', 'state_check.cpp',
+client = static_library('client', 'saved_stream.cpp', 'state_check.cpp',
   include_directories: root_inc, dependencies: [amqp_client_dep, durable_dep], override_options: hot_code)
 worker_client = static_library('worker_client',
   'worker_login.cpp', 'worker_loop.cpp', 'worker_outbox.cpp', 'worker_socket.cpp', 'worker_threads.cpp', 'worker_token.cpp',

@@ -2,7 +2,6 @@
 #include "posthorn/events.hpp"
 #include "posthorn/light_client.hpp"
 #include "posthorn/node.hpp"
-#include "posthorn/remote.hpp"
 #include "posthorn/run.hpp"
 #include "posthorn/supervision.hpp"
 #include "posthorn/workflow_kind.hpp"
@@ -209,10 +208,11 @@ void add_clients(std::uint16_t port, owned_callbacks& owned) {
   const auto address = "127.0.0.1:" + std::to_string(port);
   auto client = *posthorn::light_client::connect({.addresses = {address}, .log = throwing_callback("log")});
   owned.emplace_back(*client->consume<Note>("light_consumer", 1, throwing_callback("light_consumer")));
+  client->declare_exchange("posthorn.events", posthorn::exchange_type::topic).value();
+  client->declare_queue("watch").value();
+  client->bind("watch", "posthorn.events", "actors.#").value();
+  owned.emplace_back(*client->consume_bytes("watch", 1, throwing_callback("watch")));
   owned.emplace_back(std::move(client));
-  auto remote = *posthorn::remote_node::connect("amqp://guest:guest@" + address);
-  remote->watch("/actors/…", throwing_callback("watch"));
-  owned.emplace_back(std::move(remote));
 }
 
 }  // namespace
