@@ -234,7 +234,7 @@ endif
 # For a project that has this one as a subproject: dependency('posthorn'), and a generator for its own schemas. An installed
 # Posthorn gives the same dependency, with the same variable; docs/internals/building.md has both.
 posthorn_dep = declare_dependency(dependencies: [posthorn_api_dep.as_system('system'), caf_dep, boost_dep],
-  link_with: [posthorn_run, cluster_simulator], include_directories: forwarding_inc, variables: {'schemas': posthorn_schemas})
+  link_with: [posthorn_run, cluster_simulator], variables: {'schemas': posthorn_schemas})
 meson.override_dependency('posthorn', posthorn_dep)
 posthorn_capnp = generator(capnp, output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'], arguments: ['compile',
   '-oc++:@BUILD_DIR@', '--src-prefix=@CURRENT_SOURCE_DIR@', '--import-path=' + posthorn_schemas, '@INPUT@'])

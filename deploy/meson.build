@@ -49,19 +49,8 @@ if is_variable('actors_dep')
     mailbox_schema, persist_schema, lease_schema, cluster_messages, link_actor_schema, mqtt_schema, management_schema,
     posthorn_run, node, node_base, test_server]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'durable', 'cluster', 'gateway', 'client', 'management',
-    'posthorn', 'dashboard/assets.hpp']
-  if meson.is_subproject()
-    # The project includes headers from the source tree, which does not have the paths of earlier releases. Reading the list makes
-    # Meson configure the project again when the list changes.
-    fs.read('moved_headers.txt')
-    posthorn_schemas = meson.current_build_dir() / 'forwarding'
-    run_command(find_program('install_headers.py'), '--subproject', posthorn_schemas, meson.project_source_root(), header_folders,
-      check: true)
-    forwarding_inc = include_directories('forwarding', is_system: true)
-  else
-    posthorn_schemas = meson.project_source_root()
-    forwarding_inc = []
-  endif
+    'posthorn']
+  posthorn_schemas = meson.project_source_root()
   foreach folder : header_folders
     header_folders += meson.project_build_root() + ':' + folder
   endforeach

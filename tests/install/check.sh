@@ -9,16 +9,21 @@ status=0
 
 for name in bin/posthornd bin/posthorn etc/posthorn/posthorn.toml lib/systemd/system/posthorn.service \
   share/posthorn/kubernetes/statefulset.yaml share/posthorn/kubernetes/deployment-etcd.yaml \
-  include/posthorn/mailbox/envelope.hpp include/posthorn/mailbox/envelope.capnp.h include/posthorn/actors/queues/queue.hpp include/posthorn/posthorn/node.hpp \
-  include/posthorn/posthorn/light_client.hpp; do
+  include/posthorn/posthorn/{posthorn,light_client,supervision,testing,test_cluster,deploy_check}.hpp \
+  include/posthorn/{mailbox/envelope,durable/lease}.capnp{,.h}; do
   if [[ ! -s $prefix/$name ]]; then
     echo "not installed: $name"
     status=1
   fi
 done
 
-"$here/released_headers.py" --self-test || status=1
-"$here/released_headers.py" "$prefix/include/posthorn" || status=1
+# Each internal header that the API includes is installed, and every service compiles it. One careless include adds a hundred.
+internal_max=115
+internal_count=$(cd "$prefix/include/posthorn" && find . -type f ! -path './posthorn/*' ! -path './caf/*' | wc -l)
+if ((internal_count > internal_max)); then
+  echo "$internal_count internal headers and schemas are installed, more than $internal_max: remove includes from the API's headers"
+  status=1
+fi
 
 if command -v systemd-analyze >/dev/null; then
   # The program in the unit is where it would be after the installation.
@@ -43,11 +48,15 @@ if [[ -z $pc ]]; then
   exit 1
 fi
 read -ra flags < <(PKG_CONFIG_PATH=$(dirname "$pc") pkg-config --define-variable=prefix="$prefix" --cflags --libs posthorn)
-  { echo 'a program with names of earlier releases is not compiled'; status=1; }
+# api_headers.cpp includes posthorn.hpp, and all other headers that a program names except supervision.hpp.
 "${CXX:-c++}" -std=c++20 -w -fsyntax-only -MD -MF "$prefix/api_headers.d" "$here/api_headers.cpp" "${flags[@]}" ||
-  { echo 'a program with only the slim headers does not compile'; status=1; }
-if grep -m 5 -E '/(caf|boost/asio|boost/json)/' "$prefix/api_headers.d"; then
-  echo 'the slim headers include CAF, Asio or Boost.JSON'
+  { echo 'a program that uses the API as the manual shows does not compile'; status=1; }
+if grep -m 5 -E '/(caf|boost/asio|boost/json)[/.]|/lmdb\.h' "$prefix/api_headers.d"; then
+  echo 'posthorn.hpp, light_client.hpp or a header for tests includes CAF, Asio, Boost.JSON or lmdb.h'
+  status=1
+fi
+if grep -rlE '#include <(boost/asio|boost/json|lmdb\.h)' "$prefix/include/posthorn"; then
+  echo 'these installed headers include Asio, Boost.JSON or lmdb.h'
   status=1
 fi
 library=$(dirname "$(find "$prefix" -name libposthorn.so -print -quit)")
@@ -55,9 +64,6 @@ library=$(dirname "$(find "$prefix" -name libposthorn.so -print -quit)")
 LD_LIBRARY_PATH=$library "$prefix/embedded" >/dev/null || { echo 'the program against libposthorn fails'; status=1; }
 LD_LIBRARY_PATH=$library "$prefix/embedded" clash | grep 'posthorn::first_free_type_id' >/dev/null ||
   { echo 'a type id that is taken twice is no clear error'; status=1; }
-# This program is word for word that of the release 5f52802.
-"${CXX:-c++}" -std=c++20 -w -o "$prefix/released" "$here/released_program.cpp" "${flags[@]}" -pthread
-LD_LIBRARY_PATH=$library "$prefix/released" >/dev/null || { echo 'the program of the release 5f52802 fails'; status=1; }
 # The actor of the README opens no port. tests/e2e/interop/manual.py follows the pages that do.
 mkdir -p "$prefix/readme"
 sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
@@ -66,7 +72,5 @@ PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/reference/cpp-testing.md" "$prefix/readme" \
   'Testing a cluster' || status=1
 rm -r "$prefix/readme"
-for release in 113004a 45b50b7f 33774bc7; do
-  "$here/released_examples.py" "$release" "$prefix" "${flags[@]}" || { echo "the examples of the release $release fail"; status=1; }
-done
+"$here/released_examples.py" 4b591413 "$prefix" "${flags[@]}" || { echo 'the examples of 0.5.0 fail'; status=1; }
 exit "$status"

@@ -2,7 +2,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Posthorn = import "/mailbox/envelope.capnp";  # somebody else's schema may import Posthorn's
-using Lease = import "/actors/lease.capnp";         # also by the path of an earlier release
+using Lease = import "/durable/lease.capnp";
 
 $Cxx.namespace("outside");
 

@@ -1,9 +1,7 @@
 // A program of somebody else's with a schema of its own: a durable actor whose total survives the node.
 #include "tally.capnp.h"
 
-#include <actors/durable/history.hpp>  // a path of an earlier release
-#include <posthorn/node.hpp>
-#include <posthorn/run.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <chrono>
 #include <cstdint>
