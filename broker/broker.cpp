@@ -255,9 +255,16 @@ result<void> broker::open_store() {
       std::this_thread::sleep_for(std::chrono::milliseconds{100});
     };
   }
-  auto opened = store::open({s.data_directory, s.map_size, !s.faults.skip_fsync, std::move(at_point),
-                             read_ahead_max, std::move(on_progress), std::nullopt,
-                             s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX, keys_});
+  auto opened =
+      store::open({.directory = s.data_directory,
+                   .map_size = s.map_size,
+                   .sync = !s.faults.skip_fsync,
+                   .at_point = std::move(at_point),
+                   .read_ahead_max = read_ahead_max,
+                   .on_progress = std::move(on_progress),
+                   .read_at_start_max = s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX,
+                   .keys = keys_,
+                   .may_migrate = [&s] { return s.others ? s.others->may_migrate() : result<void>{}; }});
   if (!opened) return opened.error();
   store_ = std::move(*opened);
   // The copy of a member's store has no such file.

@@ -12,6 +12,7 @@
 #include "cluster/calls/member_calls.hpp"
 #include "cluster/clock/clock_watch.hpp"
 #include "cluster/consensus/schema_replica.hpp"
+#include "cluster/consensus/stored_roster.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
 #include "cluster/gateway_relay.hpp"
@@ -72,6 +73,12 @@ public:
         memory_max_{settings.memory_high_watermark},
         on_removed_{std::move(on_removed)},
         around_{std::move(around)} {}
+
+  [[nodiscard]] result<void> may_migrate() const override {
+    if (std::error_code unknown; !std::filesystem::exists(directory_ / member_file, unknown) && !unknown)
+      return {};
+    return check_stored_roster(directory_);
+  }
 
   result<void> join(node_context& node, const recovered_store& recovered) override {
     log_ = [log = node.log](severity how, const std::string& text) {
@@ -286,8 +293,7 @@ private:
          .queue_count = [this](group_id group) { return schema_->queue_count(group); },
          .awaits_causes = [this](
                               group_id group,
-                              const change_ptr& change) { return standbys_->awaits_causes(group, change); },
-         .may_extend_leases = [&node] { return node.members_support_0_5(); }});
+                              const change_ptr& change) { return standbys_->awaits_causes(group, change); }});
     stamps_ = std::make_unique<node_stamps>(node_stamps::parts{node, *links_, *group_, *schema_, *groups_});
     node.stamps = stamps_.get();
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });

@@ -36,7 +36,7 @@ cluster_core = static_library('cluster_core',
   override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=45'] : []),  # one unit by default
   cpp_pch: small_pch['json'], kwargs: cluster_core_settings)
 cluster_core_cold = static_library('cluster_core_cold',
-  'consensus/formation.cpp', 'consensus/leader_admission.cpp', 'discovery/absences.cpp',
+  'consensus/formation.cpp', 'consensus/leader_admission.cpp', 'consensus/stored_roster.cpp', 'discovery/absences.cpp',
   'discovery/discovery.cpp', 'discovery/dns_source.cpp', 'discovery/etcd_source.cpp', 'discovery/kubernetes_source.cpp',
   'discovery/listing.cpp', 'discovery/source_name.cpp', 'discovery/web_request.cpp', 'groups/leader_choice.cpp',
   'groups/spread_plan.cpp', 'links/address.cpp', 'links/credentials.cpp',

@@ -57,8 +57,9 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
   }
   auto lock = directory_lock::take(directory);
   if (!lock) return lock.error();
-  const auto ready = std::filesystem::exists(directory / "data.mdb", failed) ? check_store_file(directory)
-                                                                             : make_store_file(directory);
+  const auto ready = std::filesystem::exists(directory / "data.mdb", failed)
+                         ? check_store_file(directory, settings.may_migrate)
+                         : make_store_file(directory);
   if (!ready) return with_remedy(ready.error(), directory);
   const auto checked =
       check_or_rebuild(directory, is_check_requested(directory) ? UINT64_MAX : settings.read_at_start_max);

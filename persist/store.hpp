@@ -78,6 +78,8 @@ struct store_settings {
   std::shared_ptr<key_ring> keys{};
   // `recover` reads the messages of up to this many actors.
   std::size_t actors_read_at_start_max = 4096;
+  // Called before the first change to a store of an older format, with the directory locked. Its error ends `open`.
+  std::function<result<void>()> may_migrate{};
 };
 
 struct store_space {

@@ -42,6 +42,9 @@ public:
   other_nodes(const other_nodes&) = delete;
   other_nodes& operator=(const other_nodes&) = delete;
 
+  // The broker calls this before it converts a store of an older format, after which the older release cannot open it.
+  // Returns `refused` if this node could then not run with the other members.
+  [[nodiscard]] virtual result<void> may_migrate() const { return {}; }
   // The broker calls these two on the thread that starts and stops it. The first waits until the node is a member, and fills in
   // the node's number, incarnation and schema. After the second, nothing reaches another node or comes from one.
   virtual result<void> join(node_context& node, const recovered_store& recovered) = 0;

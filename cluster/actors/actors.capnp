@@ -67,7 +67,7 @@ struct PlainFrame {
       after @29 :Data;
       countMax @30 :UInt32;
       shards @39 :List(UInt64);  # The receiver must lead these groups. Empty if the kind is not sharded.
-      index @40 :Data;           # needs protocol 6
+      index @40 :Data;
       value @41 :Data;
     }
     answer :group {
@@ -82,7 +82,6 @@ struct PlainFrame {
 
     kinds @37 :List(Data);  # The sender's program has these kinds of durable actors by now.
 
-    # These need protocol 6.
     askHistory :group {  # is answered by `events`
       name @43 :Data;
       from @44 :UInt64;
@@ -97,11 +96,11 @@ struct PlainFrame {
     singletonEnded @50 :PlainReason;  # It has ended by itself, or did not start. A move is not reported.
     dropSingleton @51 :Void;
 
-    # This needs protocol 15. The answer has a page in `state`. Both are JSON: see durable/controls/search/run_query.hpp.
+    # The answer has a page in `state`. Both are JSON: see durable/controls/search/run_query.hpp.
     askRuns @52 :Data;
   }
 
-  kindVersions @38 :List(KindVersion);  # one for each of `kinds`; version 0.2 sends none
+  kindVersions @38 :List(KindVersion);  # one for each of `kinds`
 }
 
 struct HistoryEvent {

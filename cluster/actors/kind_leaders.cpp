@@ -47,7 +47,7 @@ void kind_leaders::on_own_kinds() {
       own_[kind.name] = kind_version{kind.schema_version, kind.release};
   });
   for (const auto& kind : singletons_) own_[kind] = kind_version{};
-  // A kind has no group while a member runs an older version, which would not know the frame.
+  // A kind is announced once it has a group.
   const auto is_early = [this](const auto& kind) {
     return network_->node.actors->group_of(kind.first) == group_id{};
   };
@@ -61,11 +61,8 @@ void kind_leaders::on_kinds(const actor_session& from, wire::PlainFrame::Reader 
   const auto versions = announced.getKindVersions();
   auto& known = others_[from.peer()];
   known.clear();
-  for (unsigned index = 0; index < names.size(); ++index) {
-    auto& version = known[text_of(names[index])];
-    if (index < versions.size())
-      version = kind_version{versions[index].getSchemaVersion(), versions[index].getRelease()};
-  }
+  for (unsigned index = 0; index < std::min(names.size(), versions.size()); ++index)
+    known[text_of(names[index])] = {versions[index].getSchemaVersion(), versions[index].getRelease()};
   on_programs_changed();
 }
 
@@ -96,8 +93,8 @@ void kind_leaders::tell(actor_session& whom) const {
     auto kind = own_.begin();
     for (unsigned index = 0; index < names.size(); ++index, ++kind) {
       names.set(index, as_data(kind->first));
-      versions[index].setSchemaVersion(kind->second->schema_version);
-      versions[index].setRelease(kind->second->release);
+      versions[index].setSchemaVersion(kind->second.schema_version);
+      versions[index].setRelease(kind->second.release);
     }
   });
 }

@@ -157,8 +157,6 @@ public:
   }
 
   result<std::vector<std::string>> select(const actor_selection& which) override {
-    if (!which.index.empty() && !supports_orders(network_->node))
-      return refused("a search by index" + std::string{orders_need_upgrade});
     const auto& prefix = which.prefix;
     const auto of_one_kind = [&](const std::string& begin) {
       auto part = which;
@@ -184,15 +182,12 @@ public:
     return despite_elections<std::vector<history_event>>([&]() -> result<std::vector<history_event>> {
       const auto other = if_other(network_->node.actors->home_of_kind(name));
       if (!other) return led_history(network_->node, name, from, count_max);
-      if (!supports_orders(network_->node))
-        return refused("reading the history at another node" + std::string{orders_need_upgrade});
       return questions_.history(*other, std::string{name}, from, count_max);
     });
   }
 
   result<std::vector<std::string>> forget(const std::vector<std::string>& names) override {
     auto& node = network_->node;
-    if (!supports_orders(node)) return refused("forgetting an actor" + std::string{orders_need_upgrade});
     std::vector<std::string> forgotten;
     std::set<std::string> open{names.begin(), names.end()};
     return despite_elections<std::vector<std::string>>([&]() -> result<std::vector<std::string>> {

@@ -13,8 +13,6 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::seconds comparison_interval{1};
-// Members share a cluster time from this version of their protocol on.
-constexpr std::uint16_t cluster_time_protocol = 4;
 
 // Sums of a few such values cannot overflow.
 std::int64_t bounded_time(std::int64_t value) noexcept {
@@ -32,6 +30,7 @@ clock_watch::clock_watch(links& network, const schema_group& group, node_clock& 
       log_{std::move(log)},
       on_date_change_{std::move(on_date_change)} {
   clock_.share_date();
+  clock_.detach_cluster_time();
   if (!clock_.knows_downtime()) standing_ = clock_standing::unknown;
   network_.listen(topic::clocks,
                   {.on_frame = [this](node_number from, const frame& what) { on_frame(from, what); },
@@ -46,18 +45,11 @@ void clock_watch::serve() {
 
 void clock_watch::on_tick() {
   const auto all = group_.members();
-  const bool has_older = std::any_of(all->members.begin(), all->members.end(), [&all](const member& one) {
-    return one.number != all->self && one.protocol < cluster_time_protocol;
-  });
-  if (!has_older) clock_.detach_cluster_time();
-  // An older member takes its wall clock for the cluster time, so until the upgrade ends, all members do.
-  if (!clock_.is_cluster_time_detached()) standing_ = clock_standing::agreed;
   count_agreement();
   update_date();
   for (const auto& one : all->members) request(one.number);
 }
 
-// An older member ignores the topic.
 void clock_watch::request(node_number member) {
   if (!network_.is_up(member)) return;
   network_.send(member, topic::clocks, make_frame<wire::ClockFrame>([this](auto root) {
@@ -111,7 +103,7 @@ void clock_watch::on_down(node_number member) {
 void clock_watch::compare(node_number with, clock_standing its_standing, clock_offset offset) {
   const auto all = group_.members();
   const auto* const other = all->find(with);
-  if (other == nullptr || !clock_.is_cluster_time_detached()) return;
+  if (other == nullptr) return;
   if (other->is_standby && !all->is_standby(all->self)) return;
   const auto correction = clock_correction(standing_, its_standing, offset);
   if (correction != 0) {
@@ -154,8 +146,7 @@ void clock_watch::update_date() {
     if (const auto found = dates_.find(one.number); found != dates_.end()) {
       known.walls.push_back(found->second.wall);
       if (!known.in_use) known.in_use = found->second.confirmed;
-    } else if (one.number == all->self || one.protocol < cluster_time_protocol) {
-      // An older member never responds, so it counts as agreeing.
+    } else if (one.number == all->self) {
       known.walls.push_back({known.own_wall, known.own_wall});
     }
   }

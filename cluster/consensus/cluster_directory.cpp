@@ -77,6 +77,11 @@ result<void> check_unused(log_folder& folder, const std::vector<std::string>& na
   return {};
 }
 
+error with_advice(const std::filesystem::path& path, const error& why) {
+  if (why.code != errc::corrupted) return why;
+  return corrupted(path.string() + " cannot be trusted: " + why.text + ". " + start_empty_advice);
+}
+
 }  // namespace
 
 void directory_write::add(directory_write later) {
@@ -229,9 +234,7 @@ result<std::shared_ptr<cluster_directory>> open_cluster_directory(const std::fil
   end_copy_on_write(path);
   auto opened =
       cluster_directory::open(folder_on_disk(path), {node_name, {draw_id()}, draw_id()}, log_file_size(path));
-  if (!opened && opened.error().code == errc::corrupted)
-    return corrupted(path.string() + " cannot be trusted: " + opened.error().text + ". " +
-                     start_empty_advice);
+  if (!opened) return with_advice(path, opened.error());
   return opened;
 }
 
@@ -239,6 +242,16 @@ result<store_standing> read_standing(const std::filesystem::path& data_directory
   const auto file = folder_on_disk(data_directory / "cluster")->read(standing_file);
   if (!file) return file.error();
   return standing_in(*file);
+}
+
+result<stored_group_log> read_group_log(const std::filesystem::path& data_directory, group_id group) {
+  const auto path = data_directory / "cluster";
+  const auto standing = read_standing(data_directory);
+  if (!standing) return with_advice(path, standing.error());
+  const auto folder = folder_on_disk(path);
+  auto groups = flat_log{*folder, standing->salt, log_file_size(path)}.recover();
+  if (!groups) return with_advice(path, groups.error());
+  return stored_group_log{standing->store, std::move((*groups)[group])};
 }
 
 node_identity identity_of(const cluster_directory& directory) {

@@ -98,6 +98,14 @@ private:
 // Reads the identity of the store in a data directory, without changing anything.
 [[nodiscard]] result<store_standing> read_standing(const std::filesystem::path& data_directory);
 
+struct stored_group_log {
+  store_id owner{};
+  group_state log{};
+};
+// Reads the log of one group in a data directory, without counting a start.
+[[nodiscard]] result<stored_group_log> read_group_log(const std::filesystem::path& data_directory,
+                                                      group_id group);
+
 // Returns a random id from the operating system, never 0.
 [[nodiscard]] std::uint64_t draw_id();
 

@@ -16,7 +16,7 @@ struct RaftEntry {  # group_entry
   kind @3 :UInt8;
   rest @4 :UInt64;
   tailSize @5 :UInt32;  # unless it is 0, the data stands behind the message, after that of the entries before
-  leaseExtension @6 :UInt16;  # from protocol 19 on
+  leaseExtension @6 :UInt16;
 }
 
 struct RaftNote {  # raft_note
@@ -208,7 +208,7 @@ struct CopyFrame {
       carried @4 :UInt64;
       received @5 :UInt64;
       name @6 :Data;
-      offset @7 :UInt64;
+      retired7 @7 :UInt64;  # was `offset`; always 0
       window @16 :UInt32;
       taken @17 :UInt64;
       kept @18 :Data;
@@ -225,7 +225,7 @@ struct CopyFrame {
       number @19 :UInt64;
       baseLeaseExtension @25 :UInt16;
     }
-    patchRequest :group {  # from protocol 13 on
+    patchRequest :group {
       partition @20 :UInt64;
       base @21 :Int64;
       generation @22 :UInt64;

@@ -347,7 +347,7 @@ void consensus::send_piece(store_id to, std::uint64_t offset, std::size_t size) 
 // The follower fetches one piece after the other, so that heartbeats pass between them. The leader repeats its offer meanwhile.
 void consensus::on_piece(raft_note note) {
   // The leader offers its latest snapshot until it hears of a finished copy. Its log may have all that this replica lacks.
-  if (settings_.has_store && !lacks_store_ && note.first_index != 0 && note.first_index <= commit_index() &&
+  if (settings_.has_store && !lacks_store_ && note.first_index <= commit_index() &&
       commit_index() < note.index) {
     note.index = commit_index();
     note.index_term = term_of(note.index);

@@ -30,10 +30,8 @@ bool consensus::passes_doubt(const raft_note& note) {
     // That voter never leads, so no other replica can get its entries.
     on_gone(note.peer);
   } else if (asks || note.index != 0 || note.is_granted) {
-    // An older version does not say where its log ends, but it grants its vote only to a log that is at least as long.
-    const auto end = asks || note.index != 0 ? theirs : own_end();
-    auto& known = voter_ends_.try_emplace(note.peer, end).first->second;
-    known = std::min(known, end);
+    auto& known = voter_ends_.try_emplace(note.peer, theirs).first->second;
+    known = std::min(known, theirs);
   }
   if (!asks) return !note.is_granted || may_elect(own_end());
   if (may_elect(theirs)) return true;

@@ -170,8 +170,7 @@ formation::decision formation::decide(std::chrono::milliseconds now) {
 
 std::string formation::obstacle() const {
   if (joins_ != cluster_id{})
-    return std::string{"the cluster has not admitted it yet, which needs a majority of its members"} +
-           (is_standby_ ? ", all on a version that supports standbys" : "");
+    return "the cluster has not admitted it yet, which needs a majority of its members";
   std::string absent;
   for (const auto& [address, store] : list_) {
     if (store != self_ && !peers_.contains(store)) absent += (absent.empty() ? "" : ", ") + address;

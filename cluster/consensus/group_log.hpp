@@ -89,7 +89,7 @@ struct raft_note {
     append = 0,     // `entries` follow the one at `index`
     appended = 1,   // the log matches up to `index`; or it lacks `rejected`, and may match up to `index`
     ask_vote = 2,   // the candidate's log ends at `index`
-    vote = 3,       // the voter's log ends at `index`; older versions send 0
+    vote = 3,       // the voter's log ends at `index`
     take_over = 4,  // the leader, whose log ends at `index`, transfers leadership
     piece = 5,      // `data` is at `offset` in the snapshot of `index`; empty data offers the snapshot
     fetch = 6,      // asks for that piece
@@ -106,7 +106,7 @@ struct raft_note {
   std::uint64_t offset = 0, size = 0;
   replica_set replicas{};
   std::string data{};
-  std::uint64_t first_index = 0;  // in a piece: where the leader's log begins; older versions send 0
+  std::uint64_t first_index = 0;  // in a piece: where the leader's log begins
   // The remaining fields are for journal groups. A leader sets `needed_from` to say which entries some
   // replica still needs; a follower sets the other fields in its response.
   std::uint64_t needed_from = 0;

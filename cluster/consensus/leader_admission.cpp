@@ -15,21 +15,6 @@ replica_set replicas_without(replica_set replicas, store_id store) {
   return replicas;
 }
 
-// Says why the node cannot be a member beside those that there are, for the sake of a standby.
-std::optional<std::string> standby_obstacle(const member_start& start, const member_table& table) {
-  for (const auto& one : table.rows()) {
-    const auto& its = one.start;
-    if (its.is_standby && start.protocol < standby_protocol)
-      return "the cluster has a standby, which this node's version does not support: upgrade this node";
-    if (start.is_standby && its.protocol < standby_protocol)
-      return "a standby can join only when all members support standbys: upgrade the node '" + its.name + "'";
-    if (start.is_standby && !its.is_standby && its.name == start.name)
-      return "the main site has a node with the name '" + its.name +
-             "': give this standby another --node-name";
-  }
-  return std::nullopt;
-}
-
 void promote_one(const leader_admission::view& at) {
   if (!at.group.can_change_replicas() || !at.table.wants_voters()) return;
   const auto& replicas = at.group.replicas();
@@ -73,17 +58,21 @@ std::optional<std::string> leader_admission::admit(const request& asked, const v
   if (!at.group.can_change_replicas()) return std::nullopt;
   if (at.table.next_number().value > node_number_max)
     return "the cluster has had " + std::to_string(node_number_max + 1) + " members, and can admit no more";
-  if (asked.start.protocol < at.protocol_min)
-    return "all members of the cluster run a newer version (protocol " + std::to_string(at.protocol_min) +
+  // The schema has the protocol of the oldest member, or is about to get it.
+  if (const auto needed = std::max(at.table.common_protocol(), member_protocol_min);
+      asked.start.protocol < needed)
+    return "all members of the cluster run a newer version (protocol " + std::to_string(needed) +
            ") than this node (protocol " + std::to_string(asked.start.protocol) + "): upgrade this node";
   if (const auto& has = asked.start.master_keys;
       at.master_key && std::count(has.begin(), has.end(), *at.master_key) == 0)
     return missing_master_key("the cluster", *at.master_key, has).text;
-  if (auto why = standby_obstacle(asked.start, at.table)) return why;
   auto next = at.group.replicas();
   if (const auto* namesake = at.table.find(asked.start.name)) {
-    // A session outlasts its process for a while, so only a fresh answer shows that the old store lives.
     const auto& old = namesake->start;
+    if (asked.start.is_standby && !old.is_standby)
+      return "the main site has a node with the name '" + old.name +
+             "': give this standby another --node-name";
+    // A session outlasts its process for a while, so only a fresh answer shows that the old store lives.
     const auto since = std::max(asked.since, leads_since_);
     if (old.store == at.group.leader() || at.group.heard_at(old.store) > since + roll_call_time / 2)
       return "the cluster has a running node with the name '" + old.name + "', at " + old.address +

@@ -19,8 +19,7 @@ public:
     const member_table& table;
     const std::map<store_id, node_identity>& peers;
     time now;
-    std::uint16_t protocol_min = 0;             // a new member needs at least this protocol
-    std::optional<std::uint32_t> master_key{};  // and the master key with this id
+    std::optional<std::uint32_t> master_key{};  // a new member needs the master key with this id
   };
   struct refusal {
     store_id to{};

@@ -167,6 +167,24 @@ bool member_table::is_standby(store_id store) const noexcept {
   return known != nullptr && known->start.is_standby;
 }
 
+std::uint16_t member_table::common_protocol() const noexcept {
+  auto common = member_protocol;
+  for (const auto& one : rows_) common = std::min(common, one.start.protocol);
+  return common;
+}
+
+std::optional<std::string> member_table::too_old_for(store_id self) const {
+  std::string names;
+  for (const auto& one : rows_) {
+    if (one.start.store != self && one.start.protocol < member_protocol_min)
+      names += (names.empty() ? "'" : ", '") + one.start.name + "'";
+  }
+  if (names.empty()) return std::nullopt;
+  return std::string{"the cluster has members that are older than "} + member_release_min + " (" + names +
+         "): first run " + member_release_min +
+         " on all members at the same time, and forget those that are gone";
+}
+
 bool member_table::wants_voters() const noexcept {
   return std::count_if(rows_.begin(), rows_.end(), [](const row& one) { return one.votes; }) < voters_max;
 }

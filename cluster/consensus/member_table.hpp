@@ -49,6 +49,10 @@ public:
   [[nodiscard]] node_number next_number() const noexcept { return {rows_.size() + removed_.size()}; }
   [[nodiscard]] bool is_standby(store_id store) const noexcept;
   [[nodiscard]] bool wants_voters() const noexcept;
+  // Returns the protocol of the oldest member.
+  [[nodiscard]] std::uint16_t common_protocol() const noexcept;
+  // Returns a message that names the other members whose protocol is below `member_protocol_min`, or nullopt if there are none.
+  [[nodiscard]] std::optional<std::string> too_old_for(store_id self) const;
   [[nodiscard]] std::uint64_t event_count() const noexcept { return event_count_; }
 
 private:

@@ -9,9 +9,10 @@ namespace posthorn::cluster {
 
 // Incremented once for each release. A new kind of entry or frame is used only once the roster shows that all
 // members support it.
-inline constexpr std::uint16_t member_protocol = 19;
-// Members know standbys from this version on.
-inline constexpr std::uint16_t standby_protocol = 3;
+inline constexpr std::uint16_t member_protocol = 20;
+// The oldest protocol that another member may have, and the release that introduced it.
+inline constexpr std::uint16_t member_protocol_min = 19;
+inline constexpr const char* member_release_min = "0.5.0";
 
 struct group_note {
   group_id group{};

@@ -72,8 +72,6 @@ public:
   virtual void on_started(std::uint64_t index, const member& who) = 0;
   // A member has left or was removed. If a new store has joined under its name, that member is `successor`.
   virtual void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) = 0;
-  // The member protocol that the state depends on. The leader admits no node that has an older one.
-  [[nodiscard]] virtual std::uint16_t protocol() const noexcept { return 0; }
   // The id of the master key that a new member must have; nullopt if the cluster is not encrypted.
   [[nodiscard]] virtual std::optional<std::uint32_t> master_key() const { return std::nullopt; }
   [[nodiscard]] virtual std::string snapshot() const = 0;

@@ -50,7 +50,7 @@ schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_
       random_(seed),
       self_{with_.self.store,       with_.self.name,           with_.self.address,
             with_.self.incarnation, next_random(random_),      with_.settings.keeps_queues,
-            member_protocol,        with_.settings.is_standby, with_.master_keys},
+            settings.protocol,      with_.settings.is_standby, with_.master_keys},
       standing_(with_.directory->as_opened()),
       desk_(with_.settings.down_after),
       proposals_(self_.store, self_.run, settings.batch_size) {
@@ -442,7 +442,22 @@ void schema_replica::end(const error& why) {
   phase_ = ended{};
   for (const auto ticket : proposals_.expire(time::max())) with_.machine.on_unanswered(ticket, why);
   answer_removals([](const removal&) { return true; }, why);
-  if (!std::exchange(has_told_member_, true)) with_.on_member(why);
+  if (!std::exchange(has_told_member_, true)) with_.on_member(leaves_because_.value_or(why));
+}
+
+// An old leader admits any newer node, which learns the members' protocols only from the log. So a new member leaves again.
+void schema_replica::on_old_members(const std::string& why) {
+  if (has_told_member_) return on_broken(why);
+  if (leaves_because_) return;
+  leaves_because_ = refused(why + ". Then start this node again, with an empty data directory");
+  remove(table_.find(self_.store)->number, [this](const result<void>&) {
+    with_.network.post([this] {
+      if (standing_.is_removed) return;
+      leaves_because_->text +=
+          ". The cluster may still list it: remove it with `posthorn cluster forget " + self_.name + "`";
+      end(*leaves_because_);
+    });
+  });
 }
 
 void schema_replica::on_own_removal() {

@@ -29,7 +29,8 @@ struct replica_settings {
   std::size_t batch_size = 128 * 1024;
   // A snapshot is taken when the log since the last snapshot is larger than both this size and that snapshot.
   std::size_t compact_after_size = 512 * 1024;
-  bool slows_when_quiet = false;  // An idle group then sends its heartbeats at each `quiet_tick`.
+  bool slows_when_quiet = false;             // An idle group then sends its heartbeats at each `quiet_tick`.
+  std::uint16_t protocol = member_protocol;  // Only tests announce another one.
 };
 
 class schema_replica final : public schema_group {
@@ -98,6 +99,7 @@ private:
   void send(store_id to, peer_message::content what);
   void end(const error& why);
   void on_own_removal();
+  void on_old_members(const std::string& why);
   void on_outdated();
   void on_broken(const std::string& why);
 
@@ -114,7 +116,7 @@ private:
   void carry_out(consensus& raft);
   [[nodiscard]] bool has_started() const noexcept;
   [[nodiscard]] leader_admission::view view_of(consensus& raft) {
-    return {raft, table_, peers_, now(), with_.machine.protocol(), with_.machine.master_key()};
+    return {raft, table_, peers_, now(), with_.machine.master_key()};
   }
   [[nodiscard]] time now() const { return with_.network.now(); }
 
@@ -151,6 +153,7 @@ private:
   proposal_queue proposals_;
   std::uint64_t ticket_count_ = 0;
   std::vector<removal> removals_;
+  std::optional<error> leaves_because_;  // set while this node undoes its own admission
   bool has_told_member_ = false, has_told_current_ = false;
 
   mutable std::mutex roster_mutex_;  // held to change `roster_`, and by other threads to read it

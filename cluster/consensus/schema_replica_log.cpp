@@ -72,7 +72,10 @@ void schema_replica::settle_running(consensus& raft) {
   if (table_.was_removed(self_.store)) return on_own_removal();
   const auto* own = table_.find(self_.store);
   if (own != nullptr && own->start.incarnation >= self_.incarnation && !has_started()) return on_outdated();
-  announce(raft);
+  // Before this node's own start, the table shows the protocols of the past.
+  if (const auto why = has_started() ? table_.too_old_for(self_.store) : std::nullopt) on_old_members(*why);
+  if (std::holds_alternative<ended>(phase_)) return;
+  if (!leaves_because_) announce(raft);
   for (auto& one : desk_.work(view_of(raft))) send(one.to, start_refused{std::move(one.why)});
   ask_leader(raft);
   carry_out(raft);

@@ -13,7 +13,7 @@
 
 namespace posthorn::cluster {
 
-// A delivery lease lasts at most this long after it arrives, also if an older leader grants it.
+// A delivery lease lasts at most this long after it arrives.
 // After a longer idle period, the node requests a new lease.
 inline constexpr std::chrono::milliseconds permit_time_max{900};
 

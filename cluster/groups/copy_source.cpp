@@ -11,15 +11,10 @@ void copy_source::on_request(std::uint64_t serial, copy_request asked) {
     asked_.taken = asked.taken;
     return work();
   }
-  if (asked.offset != 0) {
-    if (asked.name != asked_.name || asked.offset >= slice_.data.size())
-      return end_with(copy_piece::outcome::ask_later);
-    asked_.offset = asked.offset;
-    return send_piece();
-  }
   kept_ = std::make_shared<const std::string>(std::exchange(asked.kept, {}));
   asked_ = std::move(asked);
   sent_count_ = 0;
+  offset_ = 0;
   read_slice();
 }
 
@@ -54,10 +49,10 @@ void copy_source::read_slice() {
 void copy_source::send_piece() {
   if (asked_.received + 1 < raft_.first_index()) return end_with(copy_piece::outcome::begin_anew);
   const auto size_max = node_.settings.in_flight_size_max / 2;
-  copy_piece piece{.data = slice_.data.substr(asked_.offset, size_max)};
-  asked_.offset += piece.data.size();
-  piece.rest = slice_.data.size() - asked_.offset;
-  if (asked_.window != 0) piece.number = ++sent_count_;
+  copy_piece piece{.data = slice_.data.substr(offset_, size_max)};
+  offset_ += piece.data.size();
+  piece.rest = slice_.data.size() - offset_;
+  piece.number = ++sent_count_;
   phase_ = phase::sending;
   if (piece.rest == 0) {
     piece.base = base_;
@@ -68,7 +63,7 @@ void copy_source::send_piece() {
       piece.entries.push_back(raft_.entry(++index));
     asked_.received += piece.entries.size();
     asked_.name = piece.next;
-    asked_.offset = 0;
+    offset_ = 0;
     phase_ = piece.next.empty() ? phase::idle : phase::between_slices;
   }
   send(std::move(piece));

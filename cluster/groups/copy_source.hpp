@@ -39,7 +39,8 @@ private:
 
   phase phase_ = phase::idle;
   std::uint64_t serial_ = 0, sent_count_ = 0;
-  copy_request asked_;  // its `received`, `name` and `offset` advance with each piece
+  copy_request asked_;        // its `received` and `name` advance with each slice
+  std::uint64_t offset_ = 0;  // of the next piece within its slice
   std::shared_ptr<const std::string> kept_;
   group_snapshot base_;
   replica_store::slice slice_;

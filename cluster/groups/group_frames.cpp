@@ -111,7 +111,6 @@ frame to_frame(const copy_frame& sent) {
       to.setCarried(request->carried);
       to.setReceived(request->received);
       to.setName(as_data(request->name));
-      to.setOffset(request->offset);
       to.setWindow(request->window);
       to.setTaken(request->taken);
       to.setKept(as_data(request->kept));
@@ -153,15 +152,9 @@ result<copy_frame> read_copy_frame(const frame& from) {
     made.serial = root.getSerial();
     if (root.isRequest()) {
       const auto one = root.getRequest();
-      made.what = copy_request{one.getTerm(),
-                               one.getIndexMin(),
-                               one.getCarried(),
-                               one.getReceived(),
-                               octets_from(one.getName()),
-                               one.getOffset(),
-                               one.getWindow(),
-                               one.getTaken(),
-                               octets_from(one.getKept())};
+      made.what = copy_request{one.getTerm(),     one.getIndexMin(),          one.getCarried(),
+                               one.getReceived(), octets_from(one.getName()), one.getWindow(),
+                               one.getTaken(),    octets_from(one.getKept())};
       return;
     }
     if (root.isPatchRequest()) {

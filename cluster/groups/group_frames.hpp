@@ -15,8 +15,7 @@ struct node_condition {
   friend bool operator==(const node_condition&, const node_condition&) = default;
 };
 
-// A leader publishes this about its group, so that all nodes compute the same balancing plan. A leader of an
-// older version allows no moves.
+// A leader publishes this about its group, so that all nodes compute the same balancing plan.
 struct group_mobility {
   std::uint32_t weight = 0;  // grows with its queues and its traffic
   bool lead_may_move = false, replicas_may_move = false;
@@ -46,11 +45,9 @@ struct groups_frame {
   std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
   bool misses_receiver = false;                       // the sender receives nothing from the receiver
   spread_orders orders{};
-  // An older version neither sends nor reads these two.
   std::vector<group_id> damaged{};      // the sender's replicas of these groups are damaged
   std::vector<replica_check> checks{};  // each is sent once
-  // These two are 0 before protocol 19. The first is the `sent_at` of the receiver's last frame, plus the time
-  // since that frame arrived.
+  // The `sent_at` of the receiver's last frame, plus the time since that frame arrived.
   std::uint64_t echo = 0;
   std::chrono::milliseconds write_time{0};  // of the sender's log
 };
@@ -62,8 +59,6 @@ struct copy_request {
   // The copy contains the changes up to `carried` and the entries up to `received`. Both are 0 at the start.
   std::uint64_t carried = 0, received = 0;
   std::string name{};
-  std::uint64_t offset = 0;  // within that slice
-  // An older version neither sends nor reads the following, and each of its requests gets one piece.
   // The leader sends numbered pieces until it is `window` ahead of those that the replica has `taken`. If
   // `taken` is not 0, this only acknowledges pieces of the request with the same serial.
   std::uint32_t window = 0;
@@ -81,7 +76,7 @@ struct copy_piece {
   group_snapshot base{};
   std::string next{};
   std::vector<group_entry_ptr> entries{};
-  std::uint64_t number = 0;  // counts from 1 within a request; 0 if the next piece needs a new request
+  std::uint64_t number = 0;  // counts from 1 within a request
 };
 
 struct patch_response {

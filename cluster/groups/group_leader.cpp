@@ -180,7 +180,6 @@ std::string group_leader::obstacle() const {
       out += "; node " + name + " does not acknowledge its entries";
     }
   }
-  if (!lacks_commit && !node_.may_extend_leases()) out += "; a longer lease needs all members to be upgraded";
   return out;
 }
 

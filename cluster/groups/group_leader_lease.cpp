@@ -44,8 +44,7 @@ void group_leader::choose_lease_extension() {
   const auto needed = needed_extension(node_.nodes.round_trip_to_majority(raft_.replicas(), answers),
                                        node_.nodes.pace().round_trip);
   if (2 * needed >= wanted_extension_) extension_needed_at_ = now;
-  const bool grows =
-      needed > wanted_extension_ && node_.may_extend_leases() && !node_.has_defect("fixed_lease");
+  const bool grows = needed > wanted_extension_ && !node_.has_defect("fixed_lease");
   if (grows || now - extension_needed_at_ >= lease_shrink_delay)
     wanted_extension_ = std::min(needed + needed / 4, lease_time_max - lease_time_min);
 }

@@ -21,8 +21,6 @@ constexpr auto write_time_max = 1000ms, store_time_max = 8000ms;
 // A compaction waits so long for another write to share its sync, and a log without room looks for some so often.
 constexpr auto upkeep_interval = 1000ms;
 constexpr std::size_t early_asks_max = 256;
-// An older leader grants delivery permits that are only safe with the fast tick.
-constexpr std::uint16_t quiet_protocol = 17;
 // Flow control needs the fast tick if the log is written more often, or if more bytes are kept for slow replicas.
 constexpr auto quiet_write_interval = 2ms;
 constexpr std::size_t quiet_trailing_max = std::size_t{1} << 20U;
@@ -538,10 +536,7 @@ private:
   }
 
   bool is_steady() {
-    const auto& all = node_.nodes.members().members;
-    return std::all_of(all.begin(), all.end(),
-                       [](const member& one) { return one.protocol >= quiet_protocol; }) &&
-           !node_.has_news && !node_.nodes.is_any_overdue() &&
+    return !node_.has_news && !node_.nodes.is_any_overdue() &&
            node_.nodes.condition_of(node_.nodes.self()) == node_condition{} &&
            std::all_of(groups_.begin(), groups_.end(),
                        [](const auto& one) { return one.second.is_steady(); });

@@ -40,8 +40,7 @@ struct group_parts {
   std::function<std::size_t(group_id)> queue_count{};
   // A standby holds a committed change back while this returns true.
   std::function<bool(group_id, const std::shared_ptr<const std::string>&)> awaits_causes{};
-  // Returns true once every member waits for an extended lease.
-  std::function<bool()> may_extend_leases = [] { return true; };
+};
 };
 
 // Registers listeners with the links, so call it before the cluster thread starts or on that thread, and

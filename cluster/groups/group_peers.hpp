@@ -16,7 +16,7 @@ namespace posthorn::cluster {
 
 // All groups of a node send their heartbeats on the same tick, three times per lease unless it is quiet.
 inline constexpr std::chrono::milliseconds group_tick{50}, group_silence_max{1000};
-// A leader's lease has the first length on a fast network, and in all releases before protocol 19.
+// A leader's lease has the first length on a fast network.
 inline constexpr std::chrono::milliseconds lease_time_min{150}, lease_time_max{5000};
 // Work that has waited this long for other nodes is listed as a problem.
 inline constexpr std::chrono::seconds stall_time{20};
@@ -76,7 +76,7 @@ public:
   bool set_condition(node_condition own) { return std::exchange(own_, own) != own; }
 
   // Returns the median of the last measurements, so a single pause does not count. It is 0 for a node that is not
-  // reached, or that runs an older release.
+  // reached.
   [[nodiscard]] time round_trip_to(store_id store) const;
   // Leaves out the voters that are not reached, and those for which `answers` returns false.
   [[nodiscard]] time round_trip_to_majority(const replica_set& replicas,

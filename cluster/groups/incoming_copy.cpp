@@ -67,7 +67,6 @@ copy_request incoming_copy::next_request() const {
           .carried = so_far_.reached.index,
           .received = so_far_.received,
           .name = so_far_.name,
-          .offset = slice_.size(),
           .window = static_cast<std::uint32_t>(window),
           .taken = taken_count_,
           .kept = taken_count_ == 0 ? kept_ : std::string{}};
@@ -75,10 +74,8 @@ copy_request incoming_copy::next_request() const {
 
 void incoming_copy::ask() {
   end_request();
-  if (slice_.empty()) {
-    source_ = raft_.leader();
-    term_ = raft_.term();
-  }
+  source_ = raft_.leader();
+  term_ = raft_.term();
   serial_ = next_random(node_.seed);
   node_.copying.insert(group_);
   ask_for_more();
@@ -118,14 +115,13 @@ void incoming_copy::on_piece(store_id from, std::uint64_t serial, copy_piece pie
 void incoming_copy::take(copy_piece piece) {
   ask_at_ = {};
   if (piece.how == copy_piece::outcome::begin_anew) return enter(phase::stale);
-  const bool is_single = piece.number == 0 && taken_count_ == 0;
-  if (piece.how != copy_piece::outcome::given || (!is_single && piece.number != taken_count_ + 1))
+  if (piece.how != copy_piece::outcome::given || piece.number != taken_count_ + 1)
     return ask_again(group_tick);
   taken_count_ = piece.number;
   add_piece(slice_, std::exchange(piece.data, {}), piece.rest);
-  if (piece.rest != 0) return is_single ? ask() : ask_for_more();
+  if (piece.rest != 0) return ask_for_more();
   if (piece.base.term == 0 || piece.base.index < raft_.snapshot().index) return ask_again(group_tick);
-  if (is_single || piece.next.empty()) end_request();
+  if (piece.next.empty()) end_request();
   const bool has_data = !slice_.empty();
   node_.store.write_slice(group_, std::exchange(slice_, {}),
                           [this, has_data, last = std::move(piece)](bool is_written) {

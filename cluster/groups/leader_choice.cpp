@@ -6,20 +6,19 @@
 namespace posthorn::cluster {
 namespace {
 
-// Compares only the kinds for which both programs have announced a version.
+// Compares only the kinds that both programs have.
 bool is_nowhere_lower(const program_kinds& other, const program_kinds& leader,
                       std::uint32_t kind_version::*number) {
   return std::all_of(leader.begin(), leader.end(), [&](const auto& own) {
     const auto found = other.find(own.first);
-    return found == other.end() || !found->second || !own.second ||
-           (*found->second).*number >= (*own.second).*number;
+    return found == other.end() || found->second.*number >= own.second.*number;
   });
 }
 
 bool reads_all(const program_kinds& program, const std::map<std::string, std::uint64_t>& stored) {
   return std::all_of(stored.begin(), stored.end(), [&](const auto& state) {
     const auto found = program.find(state.first);
-    return found != program.end() && found->second && found->second->schema_version >= state.second;
+    return found != program.end() && found->second.schema_version >= state.second;
   });
 }
 

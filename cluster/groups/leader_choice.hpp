@@ -18,8 +18,8 @@ struct kind_version {
   std::uint32_t schema_version = 0, release = 0;
 };
 
-// The kinds that a program has. A node of version 0.2 does not announce their versions.
-using program_kinds = std::map<std::string, std::optional<kind_version>>;
+// The kinds that a program has.
+using program_kinds = std::map<std::string, kind_version>;
 
 struct leader_candidate {
   node_number node{};

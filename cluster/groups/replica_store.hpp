@@ -106,7 +106,7 @@ public:
 
   // Each call runs one step of a repair in place. It gets the bytes that the previous step has asked for, if any.
   using patcher = std::function<void(std::string, std::function<void(const patch_progress&)>)>;
-  // Returns null if the damage is not in a segment, or an older member could not read the requests.
+  // Returns null if the damage is not in a segment.
   [[nodiscard]] virtual patcher begin_patch(group_id /*group*/) { return nullptr; }
   // `done` gets no bytes if this store lacks them.
   virtual void read_patch(const patch_request& /*wanted*/, std::function<void(std::string)> done) {

@@ -82,7 +82,7 @@ struct Traffic {
       answer :group {
         answers @7 :List(Answer);
         grants @8 :List(Grant);
-        messageGrants @25 :List(MessageGrant);  # needs protocol 10
+        messageGrants @25 :List(MessageGrant);
       }
       consume @9 :Consumer;
       cancel @10 :UInt64;
@@ -105,7 +105,7 @@ struct Traffic {
     incarnation @22 :UInt64;  # these two count publishes; 0: they are not counted
     heard @23 :UInt64;
     patient @24 :Bool;  # no client waits for this `awaitErased`
-    failed @26 :List(Range);  # the failed deliveries of a `release`; absent before protocol 19, where all count
+    failed @26 :List(Range);  # the failed deliveries of a `release`
   }
   struct Arrival {
     message @0 :UInt32;
@@ -116,7 +116,7 @@ struct Traffic {
     holder @0 :UInt64;
     how @1 :UInt8;  # 0: acknowledged, 1: rejected, 2: returned, 3: discarded, 4: released, 5: unsent
     which @2 :List(Range);
-    change @3 :Modification;  # needs protocol 10, like `unsent`
+    change @3 :Modification;
   }
   struct Modification {
     annotations @0 :Data;
@@ -146,7 +146,7 @@ struct Traffic {
     selector @10 :Data;
     browseFrom @11 :UInt64;  # 0 unless it is a browser
     link @12 :LinkRequest;  # if it asks for parcels
-    grant @13 :MessageGrant;  # if it uses message credit, which needs protocol 10
+    grant @13 :MessageGrant;  # if it uses message credit
     sentCount @14 :UInt64;
     runsInNode @15 :Bool;
   }

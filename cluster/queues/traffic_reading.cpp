@@ -141,9 +141,7 @@ private:
       case Call::FETCH:
         return fetch_message{{}, {}, token, {r.getFetch().getHolder()}, r.getFetch().getAcknowledges()};
       case Call::RELEASE:
-        return release_holders{all<consumer_id>(r.getRelease()),
-                               r.hasFailed() ? all<sequence_range>(r.getFailed())
-                                             : std::vector{sequence_range{{}, sequence_end}}};
+        return release_holders{all<consumer_id>(r.getRelease()), all<sequence_range>(r.getFailed())};
       case Call::PURGE: return purge_queue{{}, token};
       case Call::AWAIT_ERASED: return await_erased{{}, token, r.getPatient()};
       case Call::INSPECT: return inspect_queue{{}, token};

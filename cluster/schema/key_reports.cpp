@@ -13,8 +13,6 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds key_report_interval{250};
-// Members can read encrypted records from this version of their protocol on.
-constexpr std::uint16_t encryption_protocol = 11;
 
 frame key_report_frame(const member_keys& own) {
   return make_frame<wire::KeyReport>([&own](wire::KeyReport::Builder root) {
@@ -60,8 +58,7 @@ void key_reports::on_tick() {
     if (network_.is_up(one.number) && network_.has_room(one.number, topic::keys))
       network_.send(one.number, topic::keys, key_report_frame(members.front()));
   }
-  if (all->leader != all->self || node_.schema->protocol() < encryption_protocol || !open_request_.expired())
-    return;
+  if (all->leader != all->self || !open_request_.expired()) return;
   auto step = next_encryption_step(members, node_.store.keys());
   if (!step) return;
   const auto request = std::make_shared<bool>();

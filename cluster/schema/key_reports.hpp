@@ -1,7 +1,7 @@
 // Members tell each other the ids of their keys, never the keys. From these reports, the leader of the metadata
 // enables encryption at rest, and any node decides whether a master key can be replaced.
 //
-// A node without a master key sends nothing, and an older one ignores the topic.
+// A node without a master key sends nothing.
 //
 // Threads   the cluster's; `list` from any.
 #pragma once

@@ -26,7 +26,7 @@
 namespace posthorn::cluster {
 
 // The newest member protocol that a `protocol_change` of this version may name.
-inline constexpr std::uint16_t schema_protocol_max = 19;
+inline constexpr std::uint16_t schema_protocol_max = 20;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
 
@@ -186,7 +186,6 @@ public:
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
   [[nodiscard]] vhost_entry_ptr find_vhost(std::string_view name) const { return access_.find_vhost(name); }
-  [[nodiscard]] bool has_shard_rules() const noexcept { return access_.has_shard_rules(); }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
   [[nodiscard]] std::size_t queue_count(group_id group) const;
   // Returns the change that places the replicas of each group on the named nodes. An empty list restores

@@ -15,8 +15,7 @@ namespace posthorn::cluster {
 
 namespace {
 
-// Versions before protocol 4 ignore the image's `protocol`, and would go on by their own rules. They stop at
-// a record without a text, and print its name.
+// The snapshots of 0.3.0 to 0.5.0 end with a record of this name, which is not part of the schema.
 constexpr std::string_view newer_version_record = "(upgrade this node: its cluster runs a newer version)";
 
 // --- writing ----------------------------------------------------------------------------------------------------
@@ -136,9 +135,7 @@ void put_image(wire::SharedImage::Builder to, const schema_image& image) {
     one.setStore(node.second.store);
     one.setServesSince(node.second.serves_since);
   });
-  auto records = to.initRecords(length_of(image.records) + (image.protocol != 0 ? 1U : 0U));
-  if (image.protocol != 0) records[length_of(image.records)].setName(as_data(newer_version_record));
-  put_each(records, image.records, [](auto one, const auto& record) {
+  put_each(to.initRecords(length_of(image.records)), image.records, [](auto one, const auto& record) {
     one.setName(as_data(record.first));
     one.setText(as_data(record.second));
   });
@@ -355,7 +352,7 @@ schema_image image_in(wire::SharedImage::Reader from) {
   for (const auto one : from.getRecords())
     out.records.emplace(text_of(one.getName()), text_of(one.getText()));
   out.protocol = known_protocol(from.getProtocol());
-  if (out.protocol != 0) out.records.erase(std::string{newer_version_record});
+  out.records.erase(std::string{newer_version_record});
   for (const auto one : from.getVhosts()) out.vhosts.emplace(text_of(one.getName()), vhost_in(one));
   return out;
 }

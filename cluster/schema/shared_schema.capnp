@@ -70,7 +70,7 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
   vhosts @6 :List(Vhost);
   replicates @7 :Bool;
   lastGroup @8 :UInt64;
-  protocol @9 :UInt16;  # unless it is 0, `records` ends with one that versions before protocol 4 reject
+  protocol @9 :UInt16;
   renewed @10 :List(Renewed);
 
   struct Member {

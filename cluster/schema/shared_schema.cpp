@@ -42,16 +42,9 @@ constexpr milliseconds survivors_wait_max{1500};
 constexpr milliseconds absent_queues_interval{5000};
 // No error is answered sooner, because some askers try again at once.
 constexpr milliseconds error_delay{200};
-// Members know journal groups from this version of their protocol on.
-constexpr std::uint16_t replicating_protocol = 2;
-// They know recoveries from this one on.
-constexpr std::uint16_t recovering_protocol = 3;
-// From this one on, they keep and heed the replicas that an operator has chosen.
-constexpr std::uint16_t choosing_protocol = 3;
-// Such a choice is proposed so often, if other changes of the records come between.
+// An operator's choice of replicas is proposed so often, if other changes of the records come between.
 constexpr unsigned choice_attempts_max = 10;
-// From this one on, they know that a founder spreads its queues over as many groups as three nodes would have made.
-constexpr std::uint16_t spreading_protocol = 3;
+// A founder spreads its queues over as many groups as this many nodes would have made.
 constexpr unsigned spread_node_count = 3;
 
 std::vector<group_definition> groups_in(const access_registry& access) {
@@ -68,11 +61,6 @@ std::vector<group_definition> groups_in(const access_registry& access) {
     for (const auto store : one->founders) out.back().founders.push_back({store});
   }
   return out;
-}
-
-std::size_t listed_count_of(const cluster_settings& settings) {
-  const bool discovers = settings.nodes.empty() && !settings.discovery.source.empty();
-  return discovers ? settings.discovery.expected_nodes : settings.nodes.size();
 }
 
 bool may_change_policies(const schema_effects& effects) {
@@ -131,7 +119,6 @@ public:
         keys_{keys},
         log_{std::move(log)},
         groups_per_node_{settings.groups_per_node},
-        listed_count_{listed_count_of(settings)},
         down_after_{settings.down_after} {
     network_.listen(topic::schema,
                     {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
@@ -192,19 +179,12 @@ public:
   }
   std::map<mailbox_id, mailbox_id> successors() const override { return truth_.successors(); }
   void let_groups_move(std::function<void(const result<void>&)> done) override {
-    if (!told_groups_ || told_groups_->empty()) return done({});  // an older member could not read the entry
+    if (!told_groups_ || told_groups_->empty()) return done({});
     enter({open_change::held{departure_change{}}, {}, [done = std::move(done)](const auto& outcomes) {
              done(outcomes ? result<void>{} : result<void>{outcomes.error()});
            }});
   }
   void recover(recovery_change step, std::function<void(const result<bool>&)> done) override {
-    const auto all = group_->members();
-    for (const auto& one : all->members) {
-      if (one.protocol < recovering_protocol)
-        return done(refused("node " + quoted_name(one.name) +
-                            " has an older version, which does not support recovery: upgrade it, or forget "
-                            "it if it is gone"));
-    }
     enter({open_change::held{std::move(step)}, {}, [done = std::move(done)](const auto& outcomes) {
              if (!outcomes) return done(outcomes.error());
              done(std::any_of(outcomes->begin(), outcomes->end(),
@@ -212,11 +192,6 @@ public:
            }});
   }
   void succeed(succession_change step, std::function<void(const result<bool>&)> done) override {
-    if (protocol_ < succession_protocol) {
-      return done(
-          refused("splitting and recovering actors requires that all members run this version: upgrade "
-                  "the others, or forget those that are gone"));
-    }
     enter({open_change::held{std::move(step)}, {}, [done = std::move(done)](const auto& outcomes) {
              done(outcomes ? result<bool>{outcomes->front().has_changed} : result<bool>{outcomes.error()});
            }});
@@ -224,13 +199,6 @@ public:
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
   void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
                        std::function<void(const result<void>&)> done) override {
-    const auto all = group_->members();
-    for (const auto& one : all->members) {
-      if (one.protocol < choosing_protocol)
-        return done(
-            refused("replicas can be placed manually only when all members run this version: upgrade node " +
-                    quoted_name(one.name)));
-    }
     propose_choice(chosen, done, choice_attempts_max);
   }
   std::size_t queue_count(group_id group) const override { return truth_.queue_count(group); }
@@ -291,7 +259,6 @@ public:
     follow(std::move(effects), role_without_asker());
   }
 
-  std::uint16_t protocol() const noexcept override { return protocol_; }
   std::optional<std::uint32_t> master_key() const override {
     if (const auto entry = truth_.find_vhost(default_key_vhost))
       return entry->key ? std::optional{entry->key->id().master} : std::nullopt;
@@ -323,7 +290,7 @@ public:
   void on_current() override {
     is_current_ = true;
     current_at_ = network_.now();
-    network_.after(listed_nodes_wait_max, [this] { go_on(); });
+    network_.after(survivors_wait_max, [this] { go_on(); });
     go_on_soon();
   }
 
@@ -382,6 +349,7 @@ private:
       go_on();
     });
   }
+  std::uint16_t protocol() const noexcept override { return protocol_; }
   lease_state lease() const noexcept override { return keeper_->state(); }
   bool is_shown_everywhere() const noexcept override { return unshown_index_ == 0; }
   void share(std::string vhost, remember passed) override {
@@ -409,7 +377,7 @@ private:
     go_on();
   }
   void on_declared() {
-    if (!follower_ || protocol_ < leasing_protocol) return;
+    if (!follower_) return;
     unshown_index_ = truth_.image().index;
     declared_at_ = network_.now();
   }
@@ -433,8 +401,7 @@ private:
   std::map<node_number, member_presence> present_members() const override {
     std::map<node_number, member_presence> out;
     const auto all = group_->members();
-    // Members report absences with their leases.
-    if (!all || protocol() < leasing_protocol) return out;
+    if (!all) return out;
     const std::lock_guard guard{presence_mutex_};
     for (const auto& one : all->members) {
       if (one.number == all->self || one.is_standby || down_for_majority_.contains(one.number)) continue;
@@ -545,6 +512,8 @@ private:
     const auto all = group_->members();
     if (!truth_.image().members.contains(all->self)) return;
     if (truth_.is_founded()) {
+      // The broker relies on every rule up to this protocol. A schema is founded without one.
+      if (protocol_ < member_protocol_min) return propose_protocol();
       if (!may_serve(*all)) return;
       follower_.emplace(schema_follower::parts{*broker_, truth_, network_, others_, log_, [this] {
                                                  stepped_at_ = network_.now();
@@ -561,7 +530,7 @@ private:
   [[nodiscard]] bool may_serve(const roster& all) {
     const auto& image = truth_.image();
     const auto& own = image.members.at(all.self);
-    if (image.protocol < leasing_protocol || own.is_standby || own.serves_since != 0) return true;
+    if (own.is_standby || own.serves_since != 0) return true;
     if (serving_ticket_ != 0) return false;
     serving_change change{{}, image.index};
     bool has_survivor = false, has_silent = false;
@@ -624,32 +593,17 @@ private:
 
   void propose_protocol() {
     if (protocol_ticket_ != 0 || protocol_ == schema_protocol_max) return;
-    // A founder with sharded kinds does not wait for older nodes, because they could not route to its actors.
-    const auto awaited_count = truth_.has_shard_rules() ? 0 : listed_count_;
-    const auto change =
-        protocol_to_propose(truth_.image(), *group_->members(), awaited_count, network_.now() - current_at_);
+    const auto change = protocol_to_propose(truth_.image(), *group_->members());
     if (change) protocol_ticket_ = group_->propose(encode_change(*change));
   }
 
   // Each node asks for the adoption of its own mailboxes, so that none gets a group whose only founder is away.
   void propose_replication() {
-    // The protocol decides whether stored actors are adopted by shards.
-    if (protocol_ticket_ != 0 && truth_.has_shard_rules()) return;
     if (replication_ticket_ != 0 || !std::exchange(may_replicate_more_, false)) return;
     const auto all = group_->members();
     replication_change change;
-    for (const auto& one : all->members) {
-      if (one.protocol < replicating_protocol) {
-        if (!std::exchange(has_named_older_, true))
-          log_(severity::warning, "nothing is replicated until all members run this version: upgrade node " +
-                                      quoted_name(one.name));
-        return;
-      }
-      change.stores[one.number] = one.store.value;
-    }
-    const auto knows_spreading = [](const member& one) { return one.protocol >= spreading_protocol; };
-    if (!truth_.image().replicates && truth_.queue_count(all->self) > 1 &&
-        std::all_of(all->members.begin(), all->members.end(), knows_spreading))
+    for (const auto& one : all->members) change.stores[one.number] = one.store.value;
+    if (!truth_.image().replicates && truth_.queue_count(all->self) > 1)
       change.group_count = spread_node_count * groups_per_node_;
     if (truth_.has_to_replicate(all->self)) replication_ticket_ = group_->propose(encode_change(change));
   }
@@ -708,7 +662,6 @@ private:
   const key_ring* keys_;
   logger log_;
   const unsigned groups_per_node_;
-  const std::size_t listed_count_;
   const milliseconds down_after_;
   std::function<bool(node_number)> is_heard_;
   std::vector<node_number> drained_;
@@ -731,7 +684,7 @@ private:
   std::vector<std::function<void(std::vector<group_definition>)>> on_groups_;
   std::optional<std::vector<group_definition>> told_groups_;
   std::uint64_t told_version_ = 0;  // the groups were last read from this version of the access registry
-  bool may_replicate_more_ = true, has_named_older_ = false;
+  bool may_replicate_more_ = true;
   // The node's own `replication_change` is under way with this ticket; the last one was applied at this index.
   std::uint64_t replication_ticket_ = 0, replication_index_ = 0;
 

@@ -44,9 +44,6 @@ public:
   // runs on the caller's thread.
   virtual void detach() = 0;
 
-  // `protocol()` of the state machine returns the member protocol that all members are permanently known to
-  // support, and may be called from any thread. It is 0 until the log sets it to 4 or more.
-
   // No client of this node has seen a change after this index.
   [[nodiscard]] virtual std::uint64_t known_index() const noexcept = 0;
   // The broker's snapshots show every change up to this index. Any thread.

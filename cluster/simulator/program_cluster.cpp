@@ -207,12 +207,11 @@ bool program_cluster::is_up(std::size_t place) const {
   return client_at(place) != nullptr && all.at(place).runs();
 }
 
-// New shards need the newest member protocol, which a new cluster raises a moment after it has formed.
 bool program_cluster::is_healthy() const {
   for (std::size_t place = 0; place < nodes_.size(); ++place) {
     if (!is_up(place)) return false;
     const auto& node = all.at(place).node->context();
-    if (!supports_orders(node) || lease_of(node.schema) != lease_state::held) return false;
+    if (lease_of(node.schema) != lease_state::held) return false;
   }
   return all.is_whole();
 }

@@ -82,7 +82,7 @@ bool node_stamps::has_actors(group_id group) const {
   if (!with_.node.access) return false;
   const auto access = with_.node.access->snapshot();
   const auto* const record = access->find_group(group);
-  return record != nullptr && !record->kinds.empty() && with_.node.members_support_0_4();
+  return record != nullptr && !record->kinds.empty();
 }
 
 void node_stamps::on_committed(group_id group) {

@@ -18,7 +18,7 @@ struct StandbyFrame {
       point @3 :Int64;  # The standby has all that was committed before this time of the receiver's clock.
     }
     answerTo @4 :Int64;  # the question's `sentAt`
-    promoted @5 :UInt64;  # The standby with this number was promoted. An older version ignores this.
+    promoted @5 :UInt64;  # The standby with this number was promoted.
   }
   barrier @6 :UInt64;  # A question requests the ack barrier with this id. An answer reports that it has passed. 0: none.
 }

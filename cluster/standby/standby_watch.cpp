@@ -1,7 +1,6 @@
 #include "cluster/standby/standby_watch.hpp"
 
 #include "broker/broker.hpp"
-#include "broker/queues/replication/ack_linger.hpp"
 #include "cluster/consensus/cluster_directory.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/standby/ack_barrier.hpp"
@@ -21,9 +20,6 @@ using namespace std::chrono_literals;
 constexpr auto question_interval = 100ms, keep_interval = 1000ms, judge_interval = 20ms;
 // A site that has just failed is still heard for a second. One that runs has so long to bring a standby up to the order.
 constexpr auto silence_wait_max = 1500ms, catch_up_wait_max = 10'000ms;
-// A member before this protocol has no ack barrier, and gets a fixed time to commit the last acks instead.
-constexpr std::uint16_t ack_barrier_protocol = 19;
-constexpr auto last_acks_time = std::chrono::milliseconds{ack_linger::long_time} + 800ms;
 // A group that holds the recovery point back for so long may be one that has lost its majority, and has no queues any more.
 constexpr auto unused_after = 2s;
 // The file has the date of the recovery point. It is never synced: an older date, or none, only shows more lag.
@@ -302,7 +298,6 @@ bool standby_watch::is_after_barrier(time point, time ordered_at) const {
   const auto all = with_.group.members();
   return point > ordered_at && std::ranges::all_of(all->members, [&](const member& one) {
            if (one.is_standby || !with_.network.is_up(one.number)) return true;
-           if (one.protocol < ack_barrier_protocol) return point > ordered_at + last_acks_time;
            const auto passed = barrier_passed_at_.find(one.number);
            return passed != barrier_passed_at_.end() && point > passed->second;
          });

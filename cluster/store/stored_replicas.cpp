@@ -219,7 +219,7 @@ public:
   }
 
   [[nodiscard]] patcher begin_patch(group_id group) override {
-    if (!node_.members_support_identities() || !writer_.scrub().has_damaged_segment(group)) return nullptr;
+    if (!writer_.scrub().has_damaged_segment(group)) return nullptr;
     return [this, group, patch = std::make_shared<segment_patch>()](
                std::string received, std::function<void(const patch_progress&)> done) {
       ask([group, patch, bytes = std::move(received)](

@@ -25,7 +25,8 @@ std::string sentence_on(const std::filesystem::path& directory, std::string_view
 
 }  // namespace
 
-result<void> check_store_file(const std::filesystem::path& directory) {
+result<void> check_store_file(const std::filesystem::path& directory,
+                              const std::function<result<void>()>& may_migrate) {
   const auto environment = open_to_look(directory);
   if (!environment) return environment.error();
   auto* env = environment->get();
@@ -52,7 +53,7 @@ result<void> check_store_file(const std::filesystem::path& directory) {
                                               std::to_string(store_version) +
                                               "; start a newer Posthorn, or another data directory"));
   }
-  return {};
+  return stored < store_version && may_migrate ? may_migrate() : result<void>{};
 }
 
 // A store that was cut off while LMDB made its first pages looks like a damaged one. So a new one is made aside, and

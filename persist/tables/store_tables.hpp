@@ -21,7 +21,7 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 25;
+inline constexpr std::uint32_t store_version = 26;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;

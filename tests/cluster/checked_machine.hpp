@@ -22,7 +22,6 @@ struct history {
   std::map<node_number, std::size_t> next_proposal;
   std::size_t applied_count = 0, restored_count = 0, unanswered_count = 0;
   std::size_t snapshot_size = 700;
-  std::uint16_t protocol = 0;
 };
 
 class checked_machine final : public state_machine {
@@ -41,8 +40,6 @@ public:
     all_.proposals.push_back({self.store, self.incarnation, log_checksum(change, 0)});
     open_tickets[group.propose(std::move(change))] = place;
   }
-
-  [[nodiscard]] std::uint16_t protocol() const noexcept override { return all_.protocol; }
 
   void apply(std::uint64_t at, std::string_view change, node_number from, std::uint64_t ticket) override {
     const auto place = std::stoul(std::string{change.substr(0, 20)});

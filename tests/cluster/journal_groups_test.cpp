@@ -93,10 +93,9 @@ TEST_CASE("quiet nodes send few frames, keep their leader, and get a lease on re
   CHECK(at.histories[at.first].lease_ends.size() == 1);
 }
 
-TEST_CASE("a quiet node keeps its leases without a gap", "[groups]") {
+TEST_CASE("a quiet node keeps its leases without a gap on request", "[groups]") {
   quiet_group at;
-  SECTION("on request") { at[0].groups->keep_leases(); }
-  SECTION("while a member runs an older version") { at.hosts[0].members->members.back().protocol = 16; }
+  at[0].groups->keep_leases();
   at.run_for(ms{300});
   CHECK(!at.lease_expires_within(ms{1500}));
 }

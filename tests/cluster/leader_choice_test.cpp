@@ -51,11 +51,4 @@ TEST_CASE("leadership never goes to a lower schema version", "[shards]") {
   CHECK_FALSE(can_replace(program(1, 8), program(2, 7)));
 }
 
-TEST_CASE("a node that announces no versions is neither newer nor older", "[shards]") {
-  const program_kinds unknown{{"order", std::nullopt}};
-  CHECK(three_voters(program(2, 7), unknown, unknown).next() == 0);
-  CHECK(three_voters({}, unknown, unknown).next() == 1);
-  CHECK(can_replace(unknown, program(2, 7)));
-}
-
 }  // namespace posthorn::cluster::leader_choice_test

@@ -100,15 +100,39 @@ TEST_CASE("nodes join through any member, five vote, and a learner takes a free 
   CHECK(voter_count(all) == 5);
 }
 
-TEST_CASE("a node that is older than the schema's protocol is refused", "[membership]") {
+TEST_CASE("a node joins unless it is older than all members", "[membership]") {
   world all{1, 4, 3};
+  const std::uint16_t oldest = GENERATE(member_protocol_min, member_protocol);
+  all.settings.protocol = oldest;
   start_first(all, 3);
-  all.record.protocol = member_protocol + 1;
+  --all.settings.protocol;
   REQUIRE(all.start(3));
   CHECK(has_failed_with(membership_at(all, 3), "upgrade this node"));
   all.crash(3);
-  all.record.protocol = member_protocol;
+  all.settings.protocol = oldest;
   start_first(all, 4);
+}
+
+TEST_CASE("a node that a cluster before 0.5.0 admits leaves it again", "[membership]") {
+  world all{1, 2, 1};
+  all.settings.protocol = member_protocol_min - 1;
+  start_first(all, 1);
+  all.settings.protocol = member_protocol;
+  REQUIRE(all.start(1));
+  const auto joined = membership_at(all, 1);
+  CHECK(has_failed_with(joined, "older than 0.5.0 ('mq0')"));
+  CHECK(!has_failed_with(joined, "cluster forget"));
+  CHECK(all[0].replica->members()->members.size() == 1);
+}
+
+TEST_CASE("the only member of a cluster may skip 0.5.0", "[membership]") {
+  world all{1, 1, 1};
+  all.settings.protocol = member_protocol_min - 1;
+  start_first(all, 1);
+  all.crash(0);
+  all.settings.protocol = member_protocol;
+  start_first(all, 1);
+  CHECK(all[0].replica->members()->members.front().protocol == member_protocol);
 }
 
 TEST_CASE("a name belongs to its store while that runs", "[membership]") {

@@ -2,6 +2,7 @@
 
 #include "access/replica_count.hpp"
 #include "base/json_text.hpp"
+#include "cluster/consensus/peer_message.hpp"
 #include "cluster/schema/absent_members.hpp"
 #include "cluster/schema/other_followers.hpp"
 #include "cluster/schema/protocol_level.hpp"
@@ -285,30 +286,20 @@ TEST_CASE("the schema's protocol is raised only when all members know it", "[sch
   three_nodes nodes;
   roster all;
   all.members.resize(2);
-  all.members[0].protocol = all.members[1].protocol = schema_protocol_max;
-  const auto is_due = [&](std::size_t listed_count, std::chrono::milliseconds waited) {
-    return protocol_to_propose(nodes.value.image(), all, listed_count, waited).has_value();
-  };
-  CHECK(is_due(2, {}));
-  CHECK_FALSE(is_due(3, {}));
-  CHECK(is_due(3, listed_nodes_wait_max));
-  all.members.emplace_back().protocol = 3;
-  CHECK_FALSE(is_due(3, listed_nodes_wait_max));
-  all.members.back().protocol = schema_protocol_max;
-  nodes.apply(protocol_to_propose(nodes.value.image(), all, 3, {}).value());
-  CHECK_FALSE(is_due(3, {}));
+  all.members[0].protocol = schema_protocol_max;
+  for (const auto oldest : {member_protocol_min, schema_protocol_max}) {
+    all.members[1].protocol = oldest;
+    nodes.apply(protocol_to_propose(nodes.value.image(), all).value());
+    CHECK(nodes.value.image().protocol == oldest);
+    CHECK_FALSE(protocol_to_propose(nodes.value.image(), all));
+  }
   nodes.apply(protocol_change{3});
   CHECK(nodes.value.image().protocol == schema_protocol_max);
 }
 
 TEST_CASE("a snapshot keeps the protocol, and an older version cannot read it", "[schema]") {
   three_nodes nodes;
-  const auto has_marker = [&] {
-    return encode_schema(nodes.value).find("upgrade this node") != std::string::npos;
-  };
-  CHECK_FALSE(has_marker());
   nodes.apply(protocol_change{leasing_protocol});
-  CHECK(has_marker());
   const auto restored = decode_schema(encode_schema(nodes.value)).value();
   CHECK(restored.image().protocol == leasing_protocol);
   CHECK(restored.image().records == nodes.value.image().records);
