@@ -2,7 +2,8 @@
 #pragma once
 
 #include "bank.capnp.h"
-#include "posthorn/durable.hpp"
+
+#include <posthorn/posthorn.hpp>
 
 #include <array>
 #include <cstdint>
@@ -20,12 +21,20 @@ inline bool split_turn = false;  // the debit and the deposit are messages of a 
 inline constexpr bool split_turn = false;
 #endif
 
+using account_handle = posthorn::actor_handle<void(bank::Open), bank::Receipt(bank::Transfer),
+                                              void(bank::Deposit), bank::Statement(bank::Inquiry)>;
+using account_address = posthorn::actor_address<account_handle>;
+
+// The one kind of a standalone node.
+inline constexpr account_handle whole_bank{"account"};
+
 // On several nodes, each branch is a kind of its own, and the accounts are dealt out to them in turn.
-inline const std::array<std::string, 3> branches{"north", "south", "west"};
+inline constexpr std::array branches{account_handle{"north"}, account_handle{"south"},
+                                     account_handle{"west"}};
 inline bool has_branches = false;  // is set before the first actor runs
 
-inline std::string account(std::uint32_t n) {
-  return (has_branches ? branches[n % branches.size()] : "account") + "/" + std::to_string(n);
+inline account_address account(std::uint32_t n) {
+  return (has_branches ? branches[n % branches.size()] : whole_bank)[n];
 }
 
 inline std::uint64_t mix(std::uint64_t x) {  // splitmix64's last steps
@@ -109,7 +118,7 @@ inline void on_inquiry(account_turn& t, bank::Inquiry::Reader) {
   t.reply<bank::Statement>([&](auto statement) { statement.setAccount(t.state().asReader()); });
 }
 
-inline posthorn::durable<bank::Account> accounts(const std::string& kind) {
+inline posthorn::durable<bank::Account> accounts(account_handle kind) {
   return posthorn::durable<bank::Account>(kind)
       .on<bank::Open>(on_open)
       .on<bank::Transfer>(on_transfer)

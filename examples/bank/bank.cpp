@@ -1,14 +1,15 @@
 // A bank whose accounts are durable actors: a node alone with its clients, or one branch of three. See README.md.
 #include "examples/bank/accounts.hpp"
 #include "examples/bank/clerk.hpp"
-#include "posthorn/amqp.hpp"
-#include "posthorn/http.hpp"
-#include "posthorn/node.hpp"
+
+#include <posthorn/posthorn.hpp>
+#include <posthorn/supervision.hpp>
 
 #include <capnp/dynamic.h>
 
 #include <CLI/CLI.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -37,7 +38,8 @@ struct settings {
   std::uint32_t shards = 0;                // for each branch; 0: none
   std::string currency;                    // empty: the accounts have version 0
   posthorn::cluster_settings cluster;
-  posthorn::amqp_settings amqp{.host = "127.0.0.1"};
+  // With `worker_protocol`, this port also accepts a `service_client`.
+  posthorn::amqp_settings amqp{.host = "127.0.0.1", .protocols = {posthorn::worker_protocol()}};
 };
 
 int fail(const posthorn::error& why) {
@@ -45,7 +47,13 @@ int fail(const posthorn::error& why) {
   return 1;
 }
 
-posthorn::result<void> add_accounts(const settings& s, posthorn::node& node, const std::string& kind) {
+// The kind that this node adds first.
+account_handle own_kind(const settings& s) {
+  const auto found = std::ranges::find(branches, s.branch, &account_handle::name);
+  return found == branches.end() ? whole_bank : *found;
+}
+
+posthorn::result<void> add_accounts(const settings& s, posthorn::node& node, account_handle kind) {
   auto all = accounts(kind).idle_after(std::chrono::milliseconds{s.idle_after});
   if (!s.currency.empty()) {
     all = posthorn::durable<bank::Account>{all}.schema_version(1).migrate<bank::Account>(
@@ -99,19 +107,19 @@ int run_alone(const settings& s, posthorn::node& node) {
 // The kinds that a node is the first to add share a group, which begins on that node. So a node adds another branch only when that
 // has been added elsewhere; from then on it can stand in for it.
 int run_as_branch(const settings& s, posthorn::node& node) {
-  const auto door = posthorn::listen_for_amqp(node, s.amqp);
-  if (!door) return fail(door.error());
+  const auto server = posthorn::listen_for_amqp(node, s.amqp);
+  if (!server) return fail(server.error());
   std::vector<std::uint32_t> lacking;
   for (std::uint32_t n = 0; n < branches.size(); ++n) {
-    if (branches[n] != s.branch) lacking.push_back(n);
+    if (branches[n].name() != s.branch) lacking.push_back(n);
   }
   for (; !asked_to_end; std::this_thread::sleep_for(50ms)) {
     for (const auto n : std::exchange(lacking, {})) {
-      const auto answer = node.ask_later<bank::Inquiry>(account(n), 1ms, [](auto) {}).get();
+      const auto answer = node.ask_later<bank::Inquiry>(account(n).name(), 1ms).get();
       if (!answer && answer.error().code == posthorn::errc::refused) {
         lacking.push_back(n);
       } else if (auto added = add_accounts(s, node, branches[n]); added) {
-        say("has " + branches[n] + "\n");
+        say("has " + std::string{branches[n].name()} + "\n");
       } else {
         return fail(added.error());
       }
@@ -121,8 +129,10 @@ int run_as_branch(const settings& s, posthorn::node& node) {
 }
 
 void add_branch_options(CLI::App& app, settings& s) {
+  std::vector<std::string> names;
+  for (const auto& kind : branches) names.emplace_back(kind.name());
   auto* branch = app.add_option("--branch", s.branch, "be one node of three, and serve tellers until SIGTERM")
-                     ->check(CLI::IsMember(branches));
+                     ->check(CLI::IsMember(names));
   for (auto* each :
        {app.add_option("--cluster", s.cluster.listen, "HOST:PORT, where the other branches reach this one"),
         app.add_option("--cluster-nodes", s.cluster.nodes, "those of all three, separated by commas")
@@ -171,8 +181,7 @@ int main(int argc, char** argv) {
   if (!has_branches) end_on_signals();
   auto node = has_branches ? posthorn::node::start(s.node, s.cluster) : posthorn::node::start(s.node);
   if (!node) return fail(node.error());
-  if (auto added = add_accounts(s, **node, has_branches ? s.branch : "account"); !added)
-    return fail(added.error());
+  if (auto added = add_accounts(s, **node, own_kind(s)); !added) return fail(added.error());
   end_on_signals();
   std::unique_ptr<posthorn::http_door> door;
   if (s.http_port) {

@@ -1,8 +1,9 @@
-// Who opens the accounts, gives the orders and checks the books: through a posthorn::node or a posthorn::light_client alike.
+// Opens the accounts, gives the orders and checks the books, through a posthorn::node or a posthorn::service_client.
 #pragma once
 
 #include "examples/bank/accounts.hpp"
-#include "posthorn/answer.hpp"
+
+#include <posthorn/posthorn.hpp>
 
 #include <CLI/CLI.hpp>
 
@@ -13,7 +14,6 @@
 #include <cstdio>
 #include <deque>
 #include <future>
-#include <memory>
 #include <set>
 #include <string>
 #include <thread>
@@ -22,6 +22,8 @@
 namespace bank_example {
 
 using namespace std::chrono_literals;
+
+inline constexpr auto reply_within = 30s;
 
 struct clerk_settings {
   std::uint32_t accounts = 1000, clients = 4;
@@ -64,6 +66,33 @@ inline void say(const std::string& line) {
   std::fflush(stdout);
 }
 
+// A node and a client have different names for the same two calls. The future is ready when the message is durable.
+template <class Message, class Fill>
+auto send_later(posthorn::node& node, const account_address& to, Fill fill) {
+  return node.send<Message>(to, fill);
+}
+template <class Message, class Fill>
+auto send_later(const posthorn::service_client& client, const account_address& to, Fill fill) {
+  return client.send_later<Message>(to, fill);
+}
+
+// Waits for the reply, and passes its reader to `use`.
+template <class Message, class Fill, class Use>
+posthorn::result<void> call(posthorn::node& node, const account_address& to, Fill fill, Use use) {
+  const auto reply = node.ask<Message>(to, reply_within, fill);
+  if (!reply) return reply.error();
+  use((*reply)->get());
+  return {};
+}
+template <class Message, class Fill, class Use>
+posthorn::result<void> call(const posthorn::service_client& client, const account_address& to, Fill fill,
+                            Use use) {
+  const auto reply = client.call<Message>(to, fill, {.within = reply_within});
+  if (!reply) return reply.error();
+  use(*reply);
+  return {};
+}
+
 template <class Way>
 class clerk {
 public:
@@ -74,7 +103,7 @@ public:
     for (std::uint32_t a = 0; a < s_.accounts || !sent.empty();) {
       if (a < s_.accounts && sent.size() < 1000) {
         sent.push_back(
-            way_.template send<bank::Open>(account(a++), [&](auto m) { m.setBalance(s_.opening_balance); }));
+            send_later<bank::Open>(way_, account(a++), [&](auto m) { m.setBalance(s_.opening_balance); }));
         continue;
       }
       if (auto done = sent.front().get(); !done) return fail(done.error().text);
@@ -96,15 +125,18 @@ public:
   int check() {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds{s_.settle_within};
     for (;;) {
-      std::vector<std::unique_ptr<posthorn::answer_of<bank::Statement>>> statements(s_.accounts);
+      std::vector<entry> entries(s_.accounts);
       std::atomic<std::uint32_t> next{0};
       std::vector<std::jthread> askers(8);
       for (auto& each : askers) {
         each = std::jthread{[&] {
           for (std::uint32_t a = next++; a < s_.accounts && !failed_; a = next++) {
-            auto answer = way_.template ask<bank::Inquiry, bank::Statement>(account(a), 30s, [](auto) {});
-            if (!answer) return (void)fail(answer.error().text);
-            statements[a] = std::move(*answer);
+            const auto keep = [&](bank::Statement::Reader reply) {
+              entries[a] = entry_of(a, reply.getAccount());
+            };
+            const auto done = call<bank::Inquiry>(
+                way_, account(a), [](auto) {}, keep);
+            if (!done) return (void)fail(done.error().text);
           }
         }};
       }
@@ -112,15 +144,14 @@ public:
       if (failed_) return 1;
       std::int64_t sum = 0;
       std::uint64_t sent = 0, received = 0;
-      for (const auto& statement : statements) {
-        const auto one = statement->get().getAccount();
-        sum += one.getBalance();
-        sent += one.getSent();
-        received += one.getReceived();
+      for (const auto& one : entries) {
+        sum += one.balance;
+        sent += one.sent;
+        received += one.received;
       }
       const bool in_time = std::chrono::steady_clock::now() < until;
       if (sent != received && in_time) continue;
-      for (std::uint32_t a = 0; a < s_.accounts; ++a) print(a, statements[a]->get().getAccount());
+      for (const auto& one : entries) say(one.line);
       say("sum " + std::to_string(sum) + " sent " + std::to_string(sent) + " received " +
           std::to_string(received) + "\n");
       return sent == received ? 0 : 3;
@@ -170,7 +201,7 @@ private:
       }
       busy_accounts.insert(o.from);
       waiting.push_back(
-          way_.template send<bank::Transfer>(account(o.from), [&](auto m) { fill(m, client, n, o); }));
+          send_later<bank::Transfer>(way_, account(o.from), [&](auto m) { fill(m, client, n, o); }));
       std::this_thread::sleep_for(std::chrono::milliseconds{s_.pause});
     }
     while (!waiting.empty()) {
@@ -187,12 +218,14 @@ private:
   // Durable turns are there to prevent this.
   bool debit_then_deposit(std::uint32_t client, std::uint64_t number) {
     const auto o = order_of(client, number);
-    auto receipt = way_.template ask<bank::Transfer, bank::Receipt>(
-        account(o.from), 10s, [&](auto m) { fill(m, client, number, o); });
-    if (!receipt) return fail(receipt.error().text);
+    bool is_accepted = false;
+    const auto debited = call<bank::Transfer>(
+        way_, account(o.from), [&](auto m) { fill(m, client, number, o); },
+        [&](bank::Receipt::Reader receipt) { is_accepted = receipt.getAccepted(); });
+    if (!debited) return fail(debited.error().text);
     say("confirmed " + std::to_string(client) + " " + std::to_string(number) + "\n");
-    if (!(*receipt)->get().getAccepted()) return true;
-    auto sent = way_.template send<bank::Deposit>(account(o.to), [&](auto m) {
+    if (!is_accepted) return true;
+    auto sent = send_later<bank::Deposit>(way_, account(o.to), [&](auto m) {
       m.setClient(client);
       m.setNumber(number);
       m.setAmount(o.amount);
@@ -201,7 +234,13 @@ private:
     return true;
   }
 
-  void print(std::uint32_t number, bank::Account::Reader a) {
+  // One account in the audit.
+  struct entry {
+    std::int64_t balance = 0;
+    std::uint64_t sent = 0, received = 0;
+    std::string line;
+  };
+  static entry entry_of(std::uint32_t number, bank::Account::Reader a) {
     std::string line = "account " + std::to_string(number);
     for (const auto value : {a.getSent(), a.getReceived(), a.getRefused(), a.getRepeated(), a.getSentMark(),
                              a.getReceivedMark(), a.getRefusedMark()}) {
@@ -209,7 +248,7 @@ private:
     }
     line += " " + std::to_string(a.getBalance());
     for (const auto last : a.getLastOrders()) line += " " + std::to_string(last);
-    say(line + "\n");
+    return {a.getBalance(), a.getSent(), a.getReceived(), line + "\n"};
   }
 
   const clerk_settings& s_;

@@ -1,8 +1,7 @@
 // A chat: rooms are fanout exchanges, members are durable actors bound to them. See README.md.
 #include "chat.capnp.h"
 
-#include <posthorn/amqp.hpp>
-#include <posthorn/stomp.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <CLI/CLI.hpp>
 
@@ -15,7 +14,6 @@
 #include <exception>
 #include <memory>
 #include <optional>
-#include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -29,25 +27,23 @@ using namespace chat;
 using namespace std::chrono_literals;
 using member_turn = posthorn::turn<Member>;
 
+constexpr posthorn::actor_handle<Spoken(Say), void(Said), Screen(AskScreen), void(ClearScreen)> members{
+    "member"};
+
 constexpr unsigned lines_max = 4;  // that a member remembers
 
 std::string room_name(std::string_view room) { return "room." + std::string{room}; }
-std::string member_name(std::string_view member) { return "member/" + std::string{member}; }
 
 // ---- what a member does
 
 // Everybody in the room gets it in the same turn, whoever says it too. Nobody is known here.
 void on_say(member_turn& t, Say::Reader m) {
-  capnp::MallocMessageBuilder builder;
-  auto said = builder.initRoot<Said>();
-  said.setRoom(m.getRoom());
-  said.setFrom(std::string{t.id()});
-  said.setText(m.getText());
-  const auto json = capnp::JsonCodec{}.encode(said.asReader());
-  t.raw().publish_raw(
-      room_name(m.getRoom().cStr()), "",
-      {"Said", std::as_bytes(std::span{json.cStr(), json.size()}), posthorn::body_format::json});
-  t.reply<Spoken>([](auto) {});
+  t.publish_json<Said>(room_name(m.getRoom().cStr()), "", [&](Said::Builder said) {
+    said.setRoom(m.getRoom());
+    said.setFrom(std::string{t.id()});
+    said.setText(m.getText());
+  });
+  t.reply<Spoken>();
 }
 
 void on_said(member_turn& t, Said::Reader m) {
@@ -75,7 +71,7 @@ T must(posthorn::result<T> r) {
 
 std::unique_ptr<posthorn::node> open_house(const std::string& directory) {
   auto node = must(posthorn::node::start({.data_directory = directory, .strict_sends = true}));
-  must(node->add(posthorn::durable<Member>("member")
+  must(node->add(posthorn::durable<Member>(members)
                      .on<Say>(on_say)
                      .on<Said>(on_said)
                      .on<AskScreen>(on_ask_screen)
@@ -91,28 +87,26 @@ public:
   explicit play(posthorn::node& node) : node_{node} {}
 
   void join(std::string_view member, std::string_view room) {
-    must(node_.bind(member_name(member), room_name(room)));
+    must(node_.bind(members[member].name(), room_name(room)));
     note(std::string{member} + " comes into the " + std::string{room});
   }
   void leave(std::string_view member, std::string_view room) {
-    must(node_.unbind(member_name(member), room_name(room)));
+    must(node_.unbind(members[member].name(), room_name(room)));
     note(std::string{member} + " leaves the " + std::string{room});
   }
   // When the answer is there, so is the turn: everybody in the room has it, although perhaps not read it yet.
   void say(std::string_view member, const char* room, const char* text) {
-    (void)must(node_.ask<Say, Spoken>(member_name(member), 10s, [&](auto m) {
+    (void)must(node_.ask<Say>(members[member], 10s, [&](auto m) {
       m.setRoom(room);
       m.setText(text);
     }));
     note(std::string{member} + " says in the " + room + ": " + text);
   }
-  void clear(std::string_view member) {
-    must(node_.send<ClearScreen>(member_name(member), [](auto) {}).get());
-  }
+  void clear(std::string_view member) { must(node_.send<ClearScreen>(members[member]).get()); }
 
   // The question stands behind all that was said before in the member's mailbox.
   void sees(std::string_view member, const std::vector<std::string>& expected) {
-    auto screen = must(node_.ask<AskScreen, Screen>(member_name(member), 10s, [](auto) {}));
+    auto screen = must(node_.ask<AskScreen>(members[member], 10s));
     std::vector<std::string> lines;
     for (const auto line : screen->get().getLines()) {
       lines.push_back("[" + std::string{line.getRoom().cStr()} + "] " + line.getFrom().cStr() + ": " +
@@ -142,7 +136,7 @@ private:
 bool first_act(posthorn::node& node) {
   play p{node};
   for (const auto* member : {"anna", "ben", "carla"}) p.clear(member);  // the play may have been given before
-  must(node.unbind(member_name("carla"), room_name("garden")));
+  must(node.unbind(members["carla"].name(), room_name("garden")));
   p.join("anna", "garden");
   p.join("ben", "garden");
   p.join("carla", "kitchen");
@@ -175,12 +169,12 @@ void stay_open(posthorn::node& node, std::uint16_t port, const sigset_t& until) 
   settings.host = "127.0.0.1";
   settings.port = port;
   settings.protocols = {posthorn::stomp_protocol()};  // Browsers use the same port: see web/chat.js.
-  const auto door = must(posthorn::listen_for_amqp(node, settings));
-  std::printf("the rooms are open at amqp://guest:guest@127.0.0.1:%u\n", unsigned{door->port()});
+  const auto server = must(posthorn::listen_for_amqp(node, settings));
+  std::printf("the rooms are open at amqp://guest:guest@127.0.0.1:%u\n", unsigned{server->port()});
   std::fflush(stdout);
   int signal = 0;
   sigwait(&until, &signal);
-  door->stop(1s);
+  server->stop(1s);
 }
 
 }  // namespace

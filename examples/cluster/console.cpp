@@ -1,9 +1,8 @@
 // One node of a cluster, whose actors are steered by lines that you type. See README.md.
 #include "console.capnp.h"
-#include "posthorn/events.hpp"
-#include "posthorn/http.hpp"
-#include "posthorn/node.hpp"
-#include "posthorn/supervision.hpp"
+
+#include <posthorn/posthorn.hpp>
+#include <posthorn/supervision.hpp>
 
 #include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
@@ -21,6 +20,11 @@ namespace {
 
 using namespace std::chrono_literals;
 using turn = posthorn::turn<console::Tally>;
+
+constexpr posthorn::actor_handle<void(console::Count), void(console::Number), console::Tally(console::Show)>
+    source{"source"};
+constexpr posthorn::actor_handle<console::Number(console::Number), console::Tally(console::Show)> sink{
+    "sink"};
 
 // Any thread may print a line.
 void say(const std::string& line) {
@@ -49,9 +53,8 @@ void on_count(turn& t, console::Count::Reader count) {
   const auto next = t.state().getSent() + 1;
   if (next > count.getUpTo()) return;
   t.state().setSent(next);
-  t.send<console::Number>("sink/" + std::string{t.id()}, [&](auto number) { number.setValue(next); });
-  t.send<console::Count>("source/" + std::string{t.id()},
-                         [&](auto again) { again.setUpTo(count.getUpTo()); });
+  t.send<console::Number>(sink[t.id()], [&](auto number) { number.setValue(next); });
+  t.send<console::Count>(source[t.id()], [&](auto again) { again.setUpTo(count.getUpTo()); });
 }
 
 void on_number(turn& t, console::Number::Reader number) {
@@ -63,13 +66,18 @@ void on_number(turn& t, console::Number::Reader number) {
 void on_show(turn& t, console::Show::Reader) { t.reply(t.state()); }
 
 posthorn::durable<console::Tally> kind_named(const std::string& name) {
-  auto kind = posthorn::durable<console::Tally>(name).on<console::Show>(on_show);
-  if (name == "source") return std::move(kind).on<console::Count>(on_count).on<console::Number>(on_number);
-  if (name != "sink") throw std::runtime_error{"the kinds are `source` and `sink`"};
-  return std::move(kind).on<console::Number>([](turn& t, console::Number::Reader number) {
-    on_number(t, number);
-    t.reply(number);
-  });
+  if (name == source.name()) {
+    return posthorn::durable<console::Tally>(source)
+        .on<console::Show>(on_show)
+        .on<console::Count>(on_count)
+        .on<console::Number>(on_number);
+  }
+  if (name != sink.name()) throw std::runtime_error{"the kinds are `source` and `sink`"};
+  return posthorn::durable<console::Tally>(sink).on<console::Show>(on_show).on<console::Number>(
+      [](turn& t, console::Number::Reader number) {
+        on_number(t, number);
+        t.reply(number);
+      });
 }
 
 caf::behavior echo(caf::event_based_actor* self, const std::string& node) {
@@ -87,12 +95,13 @@ std::string text_of(console::Tally::Reader tally) {
          " misplaced " + std::to_string(tally.getMisplaced());
 }
 
+// The user types the names of actors and queues, so these calls take strings and not handles.
 class commands {
 public:
-  explicit commands(posthorn::node& node) : node_{node} {}
+  commands(posthorn::node& node, std::string node_name) : node_{node}, node_name_{std::move(node_name)} {}
 
   std::string run(const std::string& verb, const std::string& name, const std::string& more) {
-    const auto start_echo = [here = node_.broker().node_name()](caf::actor_system& system) {
+    const auto start_echo = [here = node_name_](caf::actor_system& system) {
       return system.spawn(echo, here);
     };
     if (verb == "add") {
@@ -104,7 +113,7 @@ public:
       checked(node_.send<console::Number>(name, [&](auto m) { m.setValue(number_in<std::uint64_t>(more)); })
                   .get());
     } else if (verb == "ask") {
-      return text_of(checked(node_.ask<console::Show, console::Tally>(name, 20s, [](auto) {}))->get());
+      return text_of(checked(node_.ask<console::Show, console::Tally>(name, 20s))->get());
     } else if (verb == "state") {
       return text_of(checked(node_.state_of<console::Tally>(name))->get());
     } else if (verb == "list") {
@@ -165,6 +174,7 @@ private:
   }
 
   posthorn::node& node_;
+  std::string node_name_;
   std::map<std::string, posthorn::actor_reference> references_;
   std::vector<posthorn::subscription> watches_;
   std::vector<std::unique_ptr<posthorn::queue_consumer>> consumers_;
@@ -183,8 +193,8 @@ int main(int argc, char** argv) try {
   const auto node = checked(
       posthorn::node::start({.node_name = argv[1], .data_directory = argv[2]},
                             {.listen = argv[5], .nodes = {argv + 5, argv + argc}, .secret_file = argv[3]}));
-  const auto door = checked(posthorn::listen_for_http(*node, {.host = "127.0.0.1", .port = port}));
-  commands typed{*node};
+  const auto server = checked(posthorn::listen_for_http(*node, {.host = "127.0.0.1", .port = port}));
+  commands typed{*node, argv[1]};
   say("* ready");
   for (std::string line; std::getline(std::cin, line);) {
     std::string verb, name, more;

@@ -1,5 +1,5 @@
 // posthornd with the booking service of the demo. It takes the same options.
-#include "demo.capnp.h"
+#include "examples/demo/handles.hpp"
 
 #include <posthorn/posthorn.hpp>
 
@@ -13,11 +13,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr int approval_limit = 20'000, card_limit = 50'000;
-
-constexpr posthorn::workflow_handle<Ticket(Book), void(Approve)> booking{"booking"};
-constexpr posthorn::actor_handle<Held(Hold), void(Release)> show{"show"};
-constexpr posthorn::actor_handle<void(Move), void(Credit)> customer{"customer"};
-constexpr posthorn::activity_handle<Charged(Charge)> card{"card"};
 
 posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
   if (wish.getCents() < 0) throw std::logic_error{"the price is negative"};

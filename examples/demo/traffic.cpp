@@ -1,10 +1,13 @@
 // The clients of the demo: a web shop that books tickets and rates shows, a mailer that keeps up, and an invoice printer
 // that does not. They fail over between the nodes, and run until the process is killed.
 //
+// A `service_client` calls the actors and starts the runs. Light clients declare, consume, and publish plain JSON.
+//
 // usage: demo_traffic CUSTOMERS HOST:PORT...
-#include "demo.capnp.h"
+#include "examples/demo/handles.hpp"
 
 #include <posthorn/light_client.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <algorithm>
 #include <array>
@@ -36,6 +39,12 @@ auto connect(std::vector<std::string>& addresses, std::string name) {
   return checked(posthorn::light_client::connect({.addresses = addresses, .name = std::move(name)}));
 }
 
+posthorn::service_client connect_to_service(const std::vector<std::string>& addresses, std::string name) {
+  std::string urls;
+  for (const auto& address : addresses) urls += (urls.empty() ? "ws://" : ",ws://") + address;
+  return checked(posthorn::service_client::connect({.url = urls, .name = std::move(name)}));
+}
+
 void declare(posthorn::light_client& client) {
   using posthorn::field_value;
   checked(client.declare_exchange("tickets", posthorn::exchange_type::topic));
@@ -49,36 +58,37 @@ void declare(posthorn::light_client& client) {
   checked(client.bind("analytics", "clicks"));
 }
 
-std::string customer(unsigned number) { return std::to_string(1000 + number); }
+std::string customer_id(unsigned number) { return std::to_string(1000 + number); }
 
-void add_customers(posthorn::light_client& shop, unsigned customer_count) {
+void add_customers(const posthorn::service_client& service, unsigned customer_count) {
   std::vector<std::future<posthorn::result<void>>> sent;
   for (unsigned n = 0; n < customer_count; ++n) {
     if (n >= window) sent[n - window].wait();
-    sent.push_back(shop.send<Move>("customer/" + customer(n),
-                                   [n](auto move) { move.setCity(cities[n % cities.size()]); }));
+    sent.push_back(service.send_later<Move>(customer[customer_id(n)],
+                                            [n](auto move) { move.setCity(cities[n % cities.size()]); }));
   }
   for (unsigned n = 1; n <= poison_count; ++n) {
-    sent.push_back(shop.send<Credit>("customer/" + customer(n * n * 173 % customer_count),
-                                     [n](auto credit) { credit.setPoints(-50 * std::int64_t{n}); }));
+    sent.push_back(service.send_later<Credit>(customer[customer_id(n * n * 173 % customer_count)],
+                                              [n](auto credit) { credit.setPoints(-50 * std::int64_t{n}); }));
   }
   for (auto& one : sent) checked(one.get());
 }
 
 // Of a hundred bookings, one waits for an approval, two are declined, and five meet the flaky provider.
-int price_of(unsigned booking) {
-  const auto n = booking % 100;
+int price_of(unsigned number) {
+  const auto n = number % 100;
   return n == 1 ? 24'000 : n % 50 == 7 ? 90'000 : n % 20 == 3 ? 4'513 : 2'500 + static_cast<int>(n) * 50;
 }
 
-// The client resends what is unconfirmed, and rejects messages while too many wait. The demo can do without those.
-[[noreturn]] void sell(posthorn::light_client& shop, unsigned customer_count) {
+// Both clients resend what is unconfirmed. The demo can do without a message that fails all the same.
+[[noreturn]] void sell(const posthorn::service_client& service, posthorn::light_client& shop,
+                       unsigned customer_count) {
   std::minstd_rand random{std::random_device{}()};
-  for (unsigned booking = 1;; ++booking) {
-    (void)shop.send<Book>("booking/" + std::to_string(booking), [&](Book::Builder wish) {
+  for (unsigned number = 1;; ++number) {
+    (void)service.start(booking[number], [&](Book::Builder wish) {
       wish.setShow(shows[random() % shows.size()]);
-      wish.setCustomer(customer(static_cast<unsigned>(random() % customer_count)));
-      wish.setCents(price_of(booking));
+      wish.setCustomer(customer_id(static_cast<unsigned>(random() % customer_count)));
+      wish.setCents(price_of(number));
       wish.setAnnounce(true);
     });
     for (auto clicks = 2 + random() % 5; clicks > 0; --clicks)
@@ -104,6 +114,7 @@ int main(int argc, char** argv) try {
   std::vector<std::string> addresses{argv + 2, argv + argc};
   const auto shop = connect(addresses, "web shop"), mailer = connect(addresses, "mailer"),
              printer = connect(addresses, "invoice printer"), analyst = connect(addresses, "analytics");
+  const auto service = connect_to_service(addresses, "web shop");
   declare(*shop);
   const auto taking = [](std::chrono::milliseconds time) {
     return [time](posthorn::light_message&) { std::this_thread::sleep_for(time); };
@@ -111,9 +122,9 @@ int main(int argc, char** argv) try {
   const auto mails = checked(mailer->consume_bytes("mail", 10, taking(20ms)));
   const auto invoices = checked(printer->consume_bytes("invoices", 2, taking(400ms)));
   const auto clicks = checked(analyst->consume_bytes("analytics", 50, taking(1ms)));
-  add_customers(*shop, customer_count);
+  add_customers(service, customer_count);
   std::cout << "ready" << std::endl;
-  sell(*shop, customer_count);
+  sell(service, *shop, customer_count);
 } catch (const std::exception& failure) {
   std::cerr << "demo_traffic: " << failure.what() << '\n';
   return 1;

@@ -1,7 +1,8 @@
 // Publishes numbered messages to a quorum queue and consumes them, and goes on at another node when its own is lost.
 //
 //   steady 1000 127.0.0.1:5701 127.0.0.1:5702 127.0.0.1:5703
-#include "posthorn/light_client.hpp"
+#include <posthorn/light_client.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <CLI/CLI.hpp>
 

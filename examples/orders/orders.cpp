@@ -1,8 +1,7 @@
 // An order pipeline of durable actors: an exchange, retries with back-off, dead letters. See README.md.
 #include "orders.capnp.h"
 
-#include <posthorn/events.hpp>
-#include <posthorn/node.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <CLI/CLI.hpp>
 
@@ -27,6 +26,17 @@ using namespace orders;
 using namespace std::chrono_literals;
 using order_turn = posthorn::turn<Order>;
 
+using order_handle = posthorn::actor_handle<void(Place), void(Pay), void(Reserved), void(SoldOut), void(Ship),
+                                            void(Failed), OrderStatus(AskOrder)>;
+constexpr order_handle order{"order"};
+constexpr posthorn::actor_handle<void(Fill), void(Reserve), StockStatus(AskStock)> stock{"stock"};
+constexpr posthorn::actor_handle<void(Event), BoardStatus(AskBoard)> board{"board"};
+constexpr posthorn::actor_handle<void(Event)> shipping{"shipping"};
+constexpr posthorn::actor_handle<void(Pay), void(SoldOut)> complaints{"complaints"};
+
+// Events and dead letters contain the whole name of their order, such as "order/17".
+using order_address = posthorn::actor_address<order_handle>;
+
 #ifdef ORDERS_FAULTS
 bool ship_twice = false;  // wrong on purpose, see tests/e2e/interop/examples.py
 #else
@@ -35,8 +45,6 @@ constexpr bool ship_twice = false;
 
 constexpr std::array<const char*, 3> catalogue{"lamp", "chair", "table"};
 constexpr std::uint32_t attempts_max = 5;  // at one payment
-
-std::string order_name(std::uint32_t number) { return "order/" + std::to_string(number); }
 
 // Each line is written at once, so that it is there whatever happens to the process.
 void say(const std::string& line) {
@@ -48,11 +56,11 @@ void say(const std::string& line) {
 
 // A card company that is often busy. It would be given the key, so that it charges once however often it is
 // asked.
-void charge_card(std::string_view order, std::uint32_t attempt, const std::string& /*idempotency_key*/) {
-  const auto number = std::stoul(std::string{order.substr(order.find('/') + 1)});
+void charge_card(std::string_view name, std::uint32_t attempt, const std::string& /*idempotency_key*/) {
+  const auto number = std::stoul(std::string{name.substr(name.find('/') + 1)});
   const bool declined = number % 10 == 7, busy = number % 4 == 0 && attempt < 3;
   if (!declined && !busy) return;
-  say(std::string{order} + ": payment failed, attempt " + std::to_string(attempt));
+  say(std::string{name} + ": payment failed, attempt " + std::to_string(attempt));
   throw std::runtime_error{declined ? "the card was declined" : "the card company is busy"};
 }
 
@@ -71,15 +79,14 @@ void on_place(order_turn& t, Place::Reader m) {
   if (t.state().getStep() != Step::NEW) return;  // placed again after a restart
   t.state().setArticle(m.getArticle());
   walk_to(t, Step::PLACED, "order.placed");
-  t.send<Pay>(t.self(), [](auto) {});
+  t.send<Pay>(order[t.id()]);
 }
 
 // When this throws, nothing of the turn happens, and the message comes again after a while.
 void on_pay(order_turn& t, Pay::Reader) {
   charge_card(t.self(), t.attempts() + 1, t.idempotency_key());
   walk_to(t, Step::PAID, "order.paid");
-  t.send<Reserve>("stock/" + std::string{t.state().getArticle().cStr()},
-                  [&](auto reserve) { reserve.setOrder(t.self()); });
+  t.send<Reserve>(stock[t.state().getArticle()], [&](auto reserve) { reserve.setOrder(t.self()); });
 }
 
 void on_reserved(order_turn& t, Reserved::Reader) { walk_to(t, Step::RESERVED, "order.reserved"); }
@@ -108,11 +115,11 @@ void on_fill(posthorn::turn<Stock>& t, Fill::Reader m) { t.state().setSupply(m.g
 // A reply would go to the order, too. But a reply may get lost where nobody waits for it any more; to send is to be
 // sure, also right after a restart, when the orders are not there yet: then the turn fails, and is tried again.
 void on_reserve(posthorn::turn<Stock>& t, Reserve::Reader m) {
-  const char* order = m.getOrder().cStr();
-  auto stock = t.state();
-  if (stock.getTaken() >= stock.getSupply()) return t.send<SoldOut>(order, [](auto) {});
-  stock.setTaken(stock.getTaken() + 1);
-  t.send<Reserved>(order, [](auto) {});
+  const order_address sender{m.getOrder().cStr()};
+  auto shelf = t.state();
+  if (shelf.getTaken() >= shelf.getSupply()) return t.send<SoldOut>(sender);
+  shelf.setTaken(shelf.getTaken() + 1);
+  t.send<Reserved>(sender);
 }
 
 void on_ask_stock(posthorn::turn<Stock>& t, AskStock::Reader) {
@@ -121,20 +128,21 @@ void on_ask_stock(posthorn::turn<Stock>& t, AskStock::Reader) {
 
 // Bound to order.reserved: knows no orders but those that the exchange tells it about.
 void on_ready_to_ship(posthorn::turn<Nothing>& t, Event::Reader event) {
-  t.send<Ship>(event.getOrder().cStr(), [](auto) {});
-  if (ship_twice) t.send<Ship>(event.getOrder().cStr(), [](auto) {});
+  const order_address reserved{event.getOrder().cStr()};
+  t.send<Ship>(reserved);
+  if (ship_twice) t.send<Ship>(reserved);
 }
 
 // Bound to order.*: sees each step of each order.
 void on_event(posthorn::turn<Board>& t, Event::Reader event) {
-  auto board = t.state();
+  auto counts = t.state();
   switch (event.getStep()) {
     case Step::NEW: break;
-    case Step::PLACED: board.setPlaced(board.getPlaced() + 1); break;
-    case Step::PAID: board.setPaid(board.getPaid() + 1); break;
-    case Step::RESERVED: board.setReserved(board.getReserved() + 1); break;
-    case Step::SHIPPED: board.setShipped(board.getShipped() + 1); break;
-    case Step::FAILED: board.setFailed(board.getFailed() + 1); break;
+    case Step::PLACED: counts.setPlaced(counts.getPlaced() + 1); break;
+    case Step::PAID: counts.setPaid(counts.getPaid() + 1); break;
+    case Step::RESERVED: counts.setReserved(counts.getReserved() + 1); break;
+    case Step::SHIPPED: counts.setShipped(counts.getShipped() + 1); break;
+    case Step::FAILED: counts.setFailed(counts.getFailed() + 1); break;
   }
 }
 
@@ -166,7 +174,7 @@ obituary obituary_of(const posthorn::envelope& letter) {
 template <class Message>
 void on_dead_letter(posthorn::turn<Nothing>& t, typename Message::Reader) {
   const auto death = obituary_of(t.raw().message());
-  t.send<Failed>(death.mailbox, [&](auto failed) { failed.setReason(death.reason); });
+  t.send<Failed>(order_address{death.mailbox}, [&](auto failed) { failed.setReason(death.reason); });
 }
 
 // ---- the program
@@ -185,22 +193,20 @@ void build_pipeline(posthorn::node& node) {
   must(node.bind("dead-orders", "dead"));
 
   // Orders come last: those that were under way go on at once, and want to find the others.
-  must(node.add(posthorn::durable<Board>("board").on<Event>(on_event).on<AskBoard>(on_ask_board)));
-  must(node.add(posthorn::durable<Nothing>("shipping").on<Event>(on_ready_to_ship)));
-  must(node.add(posthorn::durable<Nothing>("complaints")
+  must(node.add(posthorn::durable<Board>(board).on<Event>(on_event).on<AskBoard>(on_ask_board)));
+  must(node.add(posthorn::durable<Nothing>(shipping).on<Event>(on_ready_to_ship)));
+  must(node.add(posthorn::durable<Nothing>(complaints)
                     .on<Pay>(on_dead_letter<Pay>)
                     .on<SoldOut>(on_dead_letter<SoldOut>)));
-  must(node.bind("board/all", "orders", "order.*"));
-  must(node.bind("shipping/desk", "orders", "order.reserved"));
-  must(node.bind("complaints/desk", "dead"));
-  must(node.add(posthorn::durable<Stock>("stock")
-                    .on<Fill>(on_fill)
-                    .on<Reserve>(on_reserve)
-                    .on<AskStock>(on_ask_stock)));
+  must(node.bind(board["all"].name(), "orders", "order.*"));
+  must(node.bind(shipping["desk"].name(), "orders", "order.reserved"));
+  must(node.bind(complaints["desk"].name(), "dead"));
+  must(node.add(
+      posthorn::durable<Stock>(stock).on<Fill>(on_fill).on<Reserve>(on_reserve).on<AskStock>(on_ask_stock)));
   posthorn::child_spec rules;
   rules.back_off = {.minimum = 20ms, .maximum = 500ms};
   rules.budget = posthorn::restart_intensity{100, 10s};
-  must(node.add(posthorn::durable<Order>("order")
+  must(node.add(posthorn::durable<Order>(order)
                     .on<Place>(on_place)
                     .on<Pay>(on_pay)
                     .on<Reserved>(on_reserved)
@@ -216,28 +222,24 @@ void build_pipeline(posthorn::node& node) {
 void place_orders(posthorn::node& node, std::uint32_t count) {
   for (const auto* article : catalogue) {
     // Not enough for everybody.
-    must(node.send<Fill>(std::string{"stock/"} + article, [&](auto m) { m.setSupply(count * 29 / 100); })
-             .get());
+    must(node.send<Fill>(stock[article], [&](auto m) { m.setSupply(count * 29 / 100); }).get());
   }
   for (std::uint32_t n = 1; n <= count; ++n) {
-    must(node.send<Place>(order_name(n), [&](auto m) { m.setArticle(catalogue[n % catalogue.size()]); })
-             .get());
+    must(node.send<Place>(order[n], [&](auto m) { m.setArticle(catalogue[n % catalogue.size()]); }).get());
     if (n % 50 == 0 || n == count) say("placed " + std::to_string(n) + " orders");
   }
 }
 
-auto ask_board(posthorn::node& node) {
-  return must(node.ask<AskBoard, BoardStatus>("board/all", 10s, [](auto) {}));
-}
+auto ask_board(posthorn::node& node) { return must(node.ask<AskBoard>(board["all"], 10s)); }
 
 std::unique_ptr<posthorn::answer_of<OrderStatus>> when_done(
     posthorn::node& node, std::uint32_t number, std::chrono::steady_clock::time_point give_up_at) {
   for (;;) {
-    auto answer = must(node.ask<AskOrder, OrderStatus>(order_name(number), 10s, [](auto) {}));
+    auto answer = must(node.ask<AskOrder>(order[number], 10s));
     const auto step = answer->get().getOrder().getStep();
     if (step == Step::SHIPPED || step == Step::FAILED) return answer;
     if (std::chrono::steady_clock::now() > give_up_at) {
-      throw std::runtime_error{order_name(number) + " is still not done"};
+      throw std::runtime_error{order[number].name() + " is still not done"};
     }
     std::this_thread::sleep_for(20ms);
   }
@@ -250,15 +252,15 @@ bool settle(posthorn::node& node, std::uint32_t count, std::chrono::seconds time
   std::map<std::string, std::uint32_t> failed, shipped_of;  // by reason, by article
   for (std::uint32_t n = 1; n <= count; ++n) {
     const auto answer = when_done(node, n, give_up_at);
-    const auto order = answer->get().getOrder();
-    if (order.getTimesShipped() + order.getTimesFailed() != 1) {
+    const auto state = answer->get().getOrder();
+    if (state.getTimesShipped() + state.getTimesFailed() != 1) {
       ++wrong;
-      say(order_name(n) + ": shipped " + std::to_string(order.getTimesShipped()) + " times, failed " +
-          std::to_string(order.getTimesFailed()) + " times");
+      say(order[n].name() + ": shipped " + std::to_string(state.getTimesShipped()) + " times, failed " +
+          std::to_string(state.getTimesFailed()) + " times");
     }
-    shipped += order.getTimesShipped();
-    shipped_of[order.getArticle().cStr()] += order.getTimesShipped();
-    if (order.getTimesFailed() != 0) ++failed[order.getReason().cStr()];
+    shipped += state.getTimesShipped();
+    shipped_of[state.getArticle().cStr()] += state.getTimesShipped();
+    if (state.getTimesFailed() != 0) ++failed[state.getReason().cStr()];
   }
 
   // The dead letters stand in their queue for whoever looks after them. They are taken out as they are listed;
@@ -269,19 +271,18 @@ bool settle(posthorn::node& node, std::uint32_t count, std::chrono::seconds time
   }
 
   for (const auto* article : catalogue) {
-    const auto answer =
-        must(node.ask<AskStock, StockStatus>(std::string{"stock/"} + article, 10s, [](auto) {}));
-    const auto stock = answer->get().getStock();
-    say(std::string{article} + "s: " + std::to_string(stock.getTaken()) + " of " +
-        std::to_string(stock.getSupply()) + " taken, " + std::to_string(shipped_of[article]) + " shipped");
-    if (stock.getTaken() != shipped_of[article]) ++wrong;
+    const auto answer = must(node.ask<AskStock>(stock[article], 10s));
+    const auto shelf = answer->get().getStock();
+    say(std::string{article} + "s: " + std::to_string(shelf.getTaken()) + " of " +
+        std::to_string(shelf.getSupply()) + " taken, " + std::to_string(shipped_of[article]) + " shipped");
+    if (shelf.getTaken() != shipped_of[article]) ++wrong;
   }
   const auto seen = ask_board(node);
-  const auto board = seen->get().getBoard();
-  say("board: " + std::to_string(board.getPlaced()) + " placed, " + std::to_string(board.getPaid()) +
-      " paid, " + std::to_string(board.getReserved()) + " reserved, " + std::to_string(board.getShipped()) +
-      " shipped, " + std::to_string(board.getFailed()) + " failed");
-  if (board.getPlaced() != count || board.getShipped() + board.getFailed() != count) ++wrong;
+  const auto counts = seen->get().getBoard();
+  say("board: " + std::to_string(counts.getPlaced()) + " placed, " + std::to_string(counts.getPaid()) +
+      " paid, " + std::to_string(counts.getReserved()) + " reserved, " + std::to_string(counts.getShipped()) +
+      " shipped, " + std::to_string(counts.getFailed()) + " failed");
+  if (counts.getPlaced() != count || counts.getShipped() + counts.getFailed() != count) ++wrong;
 
   std::string summary = std::to_string(count) + " orders: " + std::to_string(shipped) + " shipped";
   for (const auto& [reason, times] : failed) summary += ", " + std::to_string(times) + " " + reason;
@@ -310,9 +311,9 @@ int main(int argc, char** argv) {
     const auto node = must(posthorn::node::start(settings));
     build_pipeline(*node);
     const auto before = ask_board(*node);
-    if (const auto board = before->get().getBoard(); board.getPlaced() > 0) {
-      say("goes on: " + std::to_string(board.getPlaced()) + " orders were placed, of which " +
-          std::to_string(board.getShipped()) + " are shipped and " + std::to_string(board.getFailed()) +
+    if (const auto counts = before->get().getBoard(); counts.getPlaced() > 0) {
+      say("goes on: " + std::to_string(counts.getPlaced()) + " orders were placed, of which " +
+          std::to_string(counts.getShipped()) + " are shipped and " + std::to_string(counts.getFailed()) +
           " have failed");
     }
     place_orders(*node, count);

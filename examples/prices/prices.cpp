@@ -1,7 +1,7 @@
 // Request and response: deadlines, an actor that asks others, an answer that takes its time. See README.md.
 #include "prices.capnp.h"
 
-#include <posthorn/node.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <CLI/CLI.hpp>
 
@@ -23,6 +23,11 @@ namespace {
 
 using namespace prices;
 using namespace std::chrono_literals;
+
+using till_handle = posthorn::actor_handle<Total(AskTotal)>;
+constexpr till_handle tills{"till"};
+constexpr till_handle markets{"market"};  // The program never adds this kind.
+constexpr posthorn::actor_handle<void(SetPrice), Amount(AskPrice)> price_of{"price"};
 
 // ---- answers in a later turn; `turn.reply` answers within the same one
 
@@ -68,7 +73,7 @@ void on_thought_about(posthorn::turn<Price>& t, ThoughtAbout::Reader m) {
 
 // Asks for all prices at once; the total is said in the turn that gets the last of them.
 void on_ask_total(posthorn::turn<Till>& t, AskTotal::Reader m) {
-  if (m.getItems().size() == 0) return t.reply<Total>([](auto) {});
+  if (m.getItems().size() == 0) return t.reply<Total>();
   auto till = t.state();
   const auto number = till.getLastTicket() + 1;
   till.setLastTicket(number);
@@ -84,8 +89,8 @@ void on_ask_total(posthorn::turn<Till>& t, AskTotal::Reader m) {
 
   for (const auto item : m.getItems()) {
     t.send<AskPrice>(
-        "price/" + std::string{item.getArticle().cStr()},
-        [&](auto question) { question.setCount(item.getCount()); }, std::to_string(number));
+        price_of[item.getArticle()], [&](auto question) { question.setCount(item.getCount()); },
+        std::to_string(number));
   }
 }
 
@@ -129,9 +134,9 @@ void fill(AskTotal::Builder question, const basket& what) {
 }
 
 // The customer hears this: the total in cents, or why there is none.
-std::string ask_total(posthorn::node& node, const char* till, const basket& what,
-                      std::chrono::milliseconds deadline) {
-  const auto total = node.ask<AskTotal, Total>(till, deadline, [&](auto question) { fill(question, what); });
+std::string ask_total(posthorn::node& node, const posthorn::actor_address<till_handle>& till,
+                      const basket& what, std::chrono::milliseconds deadline) {
+  const auto total = node.ask<AskTotal>(till, deadline, [&](auto question) { fill(question, what); });
   return total ? std::to_string((*total)->get().getAmount()) + " cents" : total.error().text;
 }
 
@@ -146,15 +151,16 @@ bool expect(const std::string& what, const std::string& heard, const std::string
 
 // A hundred questions to one till, before the first answer is waited for.
 std::string ask_a_hundred(posthorn::node& node) {
+  const auto till = tills[1];
   std::vector<std::future<posthorn::result<posthorn::envelope_ptr>>> answers;
   for (std::uint32_t n = 0; n < 100; ++n) {
-    answers.push_back(node.ask_later<AskTotal>("till/1", 10s, [&](auto question) {
+    answers.push_back(node.ask_later<AskTotal>(till.name(), 10s, [&](auto question) {
       fill(question, {{"apple", n}, {"pear", 1}, {"truffle", n % 2}});
     }));
   }
   unsigned right = 0;
   for (std::uint32_t n = 0; n < 100; ++n) {
-    auto total = must(posthorn::node::answer_as<Total>("till/1", answers[n].get()));
+    auto total = must(posthorn::node::answer_as<Total>(till.name(), answers[n].get()));
     if (total->get().getAmount() == 30 * n + 45 + 90'000 * (n % 2)) ++right;
   }
   return std::to_string(right) + " got the answer to their own";
@@ -170,30 +176,30 @@ int main(int argc, char** argv) {
   try {
     const auto node = must(posthorn::node::start({.data_directory = directory}));
     // Together: what was under way goes on at once, and tills and prices must find each other.
-    must(node->add(posthorn::durable<Till>("till").on<AskTotal>(on_ask_total).on<Amount>(on_amount),
-                   posthorn::durable<Price>("price")
+    must(node->add(posthorn::durable<Till>(tills).on<AskTotal>(on_ask_total).on<Amount>(on_amount),
+                   posthorn::durable<Price>(price_of)
                        .on<SetPrice>(on_set_price)
                        .on<AskPrice>(on_ask_price)
                        .on<ThoughtAbout>(on_thought_about)));
-    const auto set = [&](const char* price, std::int64_t cents, std::uint32_t slow) {
-      must(node->send<SetPrice>(price,
+    const auto set = [&](const char* article, std::int64_t cents, std::uint32_t slow) {
+      must(node->send<SetPrice>(price_of[article],
                                 [&](auto m) {
                                   m.setAmount(cents);
                                   m.setSlow(slow);
                                 })
                .get());
     };
-    set("price/apple", 30, 0);
-    set("price/pear", 45, 0);
-    set("price/truffle", 90'000, 300);  // nobody remembers it at once
+    set("apple", 30, 0);
+    set("pear", 45, 0);
+    set("truffle", 90'000, 300);  // nobody remembers it at once
 
-    bool right = expect("3 apples and 2 pears:", ask_total(*node, "till/1", {{"apple", 3}, {"pear", 2}}, 10s),
+    bool right = expect("3 apples and 2 pears:", ask_total(*node, tills[1], {{"apple", 3}, {"pear", 2}}, 10s),
                         "180 cents");
-    right &= expect("A truffle, within 100 ms:", ask_total(*node, "till/1", {{"truffle", 1}}, 100ms),
+    right &= expect("A truffle, within 100 ms:", ask_total(*node, tills[1], {{"truffle", 1}}, 100ms),
                     "no answer of 'till/1' came within 100 ms; it may still come, and is then dropped");
     right &= expect("A truffle and an apple, within 10 s:",
-                    ask_total(*node, "till/1", {{"truffle", 1}, {"apple", 1}}, 10s), "90030 cents");
-    right &= expect("At a market that is not there:", ask_total(*node, "market/1", {{"apple", 1}}, 10s),
+                    ask_total(*node, tills[1], {{"truffle", 1}, {"apple", 1}}, 10s), "90030 cents");
+    right &= expect("At a market that is not there:", ask_total(*node, markets[1], {{"apple", 1}}, 10s),
                     "nothing has the name 'market/1'");
     right &= expect("100 questions at once:", ask_a_hundred(*node), "100 got the answer to their own");
     return right ? EXIT_SUCCESS : EXIT_FAILURE;

@@ -5,7 +5,7 @@
 //                             counts whether anything was lost, doubled or stuck
 #include "shop.capnp.h"
 
-#include <posthorn/node.hpp>
+#include <posthorn/posthorn.hpp>
 
 #include <fcntl.h>
 #include <signal.h>
@@ -70,22 +70,29 @@ thread_local std::minstd_rand card_company::random_{std::random_device{}()};
 // --- the shop -----------------------------------------------------------------------------------------------------
 
 constexpr posthorn::activity_handle<shop::Charged(shop::Charge)> card{"card"};
+constexpr posthorn::actor_handle<void(shop::Take), shop::Stock(shop::Show)> stock{"stock"};
+
+// Each release has its own handle for the same kind.
+constexpr posthorn::actor_handle<void(shop::Buy), void(shop::Taken)> first_order{"order"};
+using order_handle = posthorn::actor_handle<void(shop::Place), void(shop::Taken), shop::Order(shop::Show)>;
+constexpr order_handle order{"order"};
+using order_address = posthorn::actor_address<order_handle>;
 
 // An order is placed once; the customer may say it again.
 template <class State>
 void on_place(turn<State>& turn, std::int64_t cents) {
-  auto order = turn.state();
-  if (order.getStep() != shop::Step::NEW) return;
-  order.setStep(shop::Step::PLACED);
+  auto state = turn.state();
+  if (state.getStep() != shop::Step::NEW) return;
+  state.setStep(shop::Step::PLACED);
   turn.start(card, [&](auto charge) { charge.setCents(cents); });
 }
 template <class State>
 void on_charged(turn<State>& turn, shop::Charged::Reader charged) {
-  auto order = turn.state();
-  if (order.getStep() != shop::Step::PLACED) return;
-  order.setStep(shop::Step::PAID);
-  order.setReceipt(charged.getReceipt());
-  turn.template send<shop::Take>("stock/all", [&](auto take) { take.setOrder(turn.self()); });
+  auto state = turn.state();
+  if (state.getStep() != shop::Step::PLACED) return;
+  state.setStep(shop::Step::PAID);
+  state.setReceipt(charged.getReceipt());
+  turn.template send<shop::Take>(stock["all"], [&](auto take) { take.setOrder(turn.self()); });
 }
 template <class State>
 void on_taken(turn<State>& turn, shop::Taken::Reader) {
@@ -94,7 +101,7 @@ void on_taken(turn<State>& turn, shop::Taken::Reader) {
 
 // The first release counted in euros.
 auto first_orders() {
-  return posthorn::durable<shop::FirstOrder>("order")
+  return posthorn::durable<shop::FirstOrder>(first_order)
       .on<shop::Buy>([](turn<shop::FirstOrder>& turn, shop::Buy::Reader m) {
         turn.state().setEuros(m.getCents() / 100);
         on_place(turn, m.getCents());
@@ -106,7 +113,7 @@ auto first_orders() {
 
 // The second one counts in cents, and calls a Buy a Place. What waits from before is handled as well.
 auto orders() {
-  return posthorn::durable<shop::Order>("order")
+  return posthorn::durable<shop::Order>(order)
       .on<shop::Place>([](turn<shop::Order>& turn, shop::Place::Reader m) {
         turn.state().setCents(m.getCents());
         on_place(turn, m.getCents());
@@ -123,11 +130,11 @@ auto orders() {
       });
 }
 
-auto stock() {
-  return posthorn::durable<shop::Stock>("stock")
+auto stock_kind() {
+  return posthorn::durable<shop::Stock>(stock)
       .on<shop::Take>([](turn<shop::Stock>& turn, shop::Take::Reader take) {
         turn.state().setTaken(turn.state().getTaken() + 1);
-        turn.send<shop::Taken>(take.getOrder().cStr(), [](auto) {});
+        turn.send<shop::Taken>(order_address{take.getOrder().cStr()});
       })
       .on<shop::Show>([](turn<shop::Stock>& turn, shop::Show::Reader) { turn.reply(turn.state()); });
 }
@@ -145,7 +152,7 @@ std::unique_ptr<posthorn::node> open(const fs::path& place, const card_company& 
   posthorn::broker_settings settings;
   settings.data_directory = place / "data";
   settings.log = [](auto severity, const std::string& text) {
-    if (severity == posthorn::node_context::severity::error) std::cerr << text << '\n';
+    if (severity == posthorn::log_severity::error) std::cerr << text << '\n';
   };
   auto started = posthorn::node::start(std::move(settings));
   if (!started) fail(started.error().text);
@@ -159,21 +166,19 @@ std::unique_ptr<posthorn::node> open(const fs::path& place, const card_company& 
           .at_once(16)
           .supervision({.back_off = {.maximum = 1s}});  // the company is never away for long
   must(node.add(cards));
-  must(is_first_release ? node.add(first_orders(), stock()) : node.add(orders(), stock()));
+  must(is_first_release ? node.add(first_orders(), stock_kind()) : node.add(orders(), stock_kind()));
   return std::move(*started);
 }
 
 // --- customers, and the count ---------------------------------------------------------------------------------------
-
-std::string order_name(std::size_t number) { return "order/" + std::to_string(number); }
 
 // Places orders from this number on, and notes each that was confirmed; `count` 0: without end.
 void place_orders(posthorn::node& node, const fs::path& place, std::size_t first, std::size_t count,
                   bool is_first_release) {
   std::ofstream confirmed{place / "confirmed", std::ios::app};
   for (auto n = first; count == 0 || n < first + count; ++n) {
-    auto sent = is_first_release ? node.send<shop::Buy>(order_name(n), [](auto m) { m.setCents(1000); })
-                                 : node.send<shop::Place>(order_name(n), [](auto m) { m.setCents(1000); });
+    auto sent = is_first_release ? node.send<shop::Buy>(first_order[n], [](auto m) { m.setCents(1000); })
+                                 : node.send<shop::Place>(order[n], [](auto m) { m.setCents(1000); });
     must(sent.get());
     confirmed << n << std::endl;  // flushed: what was written survives the end of the process
   }
@@ -191,9 +196,9 @@ outcome settle(posthorn::node& node, std::set<std::string> open, const std::set<
   outcome out;
   while (!open.empty() && std::chrono::steady_clock::now() < until) {
     for (auto name = open.begin(); name != open.end();) {
-      const auto order = node.ask<shop::Show, shop::Order>(*name, 10s, [](auto) {});
-      if (!order) fail(order.error().text);
-      const auto step = (*order)->get().getStep();
+      const auto shown = node.ask<shop::Show>(order_address{*name}, 10s);
+      if (!shown) fail(shown.error().text);
+      const auto step = (*shown)->get().getStep();
       const bool is_shipped = step == shop::Step::SHIPPED;
       const bool is_only_a_name = step == shop::Step::NEW && !confirmed.contains(*name);
       out.shipped += is_shipped ? 1 : 0;
@@ -208,7 +213,7 @@ outcome settle(posthorn::node& node, std::set<std::string> open, const std::set<
 int count(posthorn::node& node, const card_company& company, const fs::path& place) {
   std::set<std::string> confirmed;
   std::ifstream in{place / "confirmed"};
-  for (std::size_t n = 0; in >> n;) confirmed.insert(order_name(n));
+  for (std::size_t n = 0; in >> n;) confirmed.insert(order[n].name());
   const auto names = node.find_actors("order/", 1'000'000);
   if (!names) fail(names.error().text);
   std::set<std::string> all{names->begin(), names->end()};
@@ -219,9 +224,9 @@ int count(posthorn::node& node, const card_company& company, const fs::path& pla
     for (const auto& p : node.problems())
       std::cerr << to_string(p.what) << ' ' << p.path << ": " << p.reason << '\n';
   }
-  const auto stock = node.ask<shop::Show, shop::Stock>("stock/all", 10s, [](auto) {});
-  if (!stock) fail(stock.error().text);
-  const auto taken = static_cast<std::size_t>((*stock)->get().getTaken());
+  const auto shelf = node.ask<shop::Show>(stock["all"], 10s);
+  if (!shelf) fail(shelf.error().text);
+  const auto taken = static_cast<std::size_t>((*shelf)->get().getTaken());
   std::cout << confirmed.size() << " orders confirmed, " << lost << " lost, " << orders.stuck << " stuck; "
             << orders.shipped << " shipped, " << company.charges() << " charged, " << taken
             << " taken from the stock\n";

@@ -22,6 +22,7 @@ using telemetry::Summary;
 using turn = posthorn::turn<Device>;
 
 constexpr posthorn::actor_handle<void(Reading), Summary(AskSummary)> devices{"device"};
+constexpr posthorn::actor_handle<void(Reading)> intake{"intake"};
 
 // The topic "readings/<serial number>" arrives as a routing key with this prefix.
 constexpr std::string_view readings = "readings.";
@@ -75,11 +76,11 @@ posthorn::service fleet() {
           .on<AskSummary>(on_ask)
           .on<Silence>(on_silence)
           .idle_after(30s),
-      posthorn::durable<Intake>("intake").on_untyped<Reading>(on_published));
+      posthorn::durable<Intake>(intake).on_untyped<Reading>(on_published));
 }
 
 posthorn::result<void> bind_intake(posthorn::node& node) {
-  return node.bind("intake/readings", "amq.topic", "readings.*");
+  return node.bind(intake["readings"].name(), "amq.topic", "readings.*");
 }
 
 void print_addresses(posthorn::node_ports ports) {

@@ -1,4 +1,4 @@
-"""The bank on three nodes under kill -9, with a teller that is a light client, against the ledger of bank.py."""
+"""The bank on three nodes under kill -9, with a teller that is a `service_client`, against the ledger of bank.py."""
 import collections
 import json
 import os
@@ -27,6 +27,7 @@ class teller(bank):
     def spawn(self, *options):
         self.out_path = os.path.join(self.t.directory, "teller.out")
         with open(self.out_path, "wb") as out, open(self.log_path, "ab") as log:
+            self.log_start = log.tell()
             self.process = subprocess.Popen(
                 [self.program, *self.group.addresses(), "--accounts", str(self.accounts), "--seed", str(self.seed), "--pause", "10",
                  *map(str, options)], stdin=subprocess.DEVNULL, stdout=out, stderr=log)
@@ -46,8 +47,11 @@ class teller(bank):
         poll("transfers are confirmed", lambda: all(now >= then + count for now, then in zip(counts(), before)), WITHIN)
 
     def node(self):
-        address = [line.split()[-1] for line in self.log_tail().split("\n") if "connected to" in line][-1]
-        return self.group[self.group.addresses().index(address)]
+        """The client begins at the first address, and logs each connection that follows a failure."""
+        with open(self.log_path, "rb") as log:
+            log.seek(self.log_start)
+            moves = re.findall(r"connected to ws://(\S+)", log.read().decode(errors="replace"))
+        return self.group[self.group.addresses().index(moves[-1]) if moves else 0]
 
     def finish(self):
         self.end()
