@@ -84,18 +84,15 @@ result<std::optional<std::string>> default_type_of(const std::optional<std::stri
   return std::optional{name};
 }
 
-constexpr std::string_view links_need_upgrade = "set it again when all members of the cluster are upgraded";
-
 // Activates an imported parameter if it belongs to a link. An invalid one is kept inactive, unless it would
 // replace a link that runs.
-result<void> import_link(vhost_entry& vhost, const json::object& fields,
-                         const std::optional<link_author>& author, const user_accounts& users,
-                         import_report& report) {
+result<void> import_link(vhost_entry& vhost, const json::object& fields, const link_author& author,
+                         const user_accounts& users, import_report& report) {
   put_parameter command{vhost.what.name, string_field(fields, "component"), string_field(fields, "name"),
                         json::value{}, author};
   if (!is_link_component(command.component)) return {};
   if (const auto* value = fields.if_contains("value")) command.value = *value;
-  auto failure = author ? fault_of("parameter", command.name) : refused(std::string{links_need_upgrade});
+  auto failure = fault_of("parameter", command.name);
   if (!failure) {
     const auto active = activate_link(vhost, command, users);
     if (active) return {};
@@ -507,14 +504,7 @@ std::size_t access_registry::import_rules(const import_definitions& c, import_re
     note(apply(put_topic_permissions{p.user, p.vhost, p.exchange, p.given}, out),
          [&] { return "topic permissions of user " + in_quotes(shortened(p.user)) + in(p.vhost); });
   }
-  for (auto p : all.policies) {
-    // A standalone node keeps its links while it founds a cluster.
-    const auto vhost = find_vhost(p.vhost);
-    if (!c.author && has_active_federation(p.value) && !(vhost && has_links(*vhost))) {
-      deactivate_federation(p.value);
-      report.warnings.push_back("policy " + in_quotes(shortened(p.value.name)) + in(p.vhost) +
-                                " will not federate: " + std::string{links_need_upgrade});
-    }
+  for (const auto& p : all.policies) {
     note(apply(put_policy{p.kind, p.vhost, p.value}, out),
          [&] { return "policy " + in_quotes(shortened(p.value.name)) + in(p.vhost); });
   }

@@ -117,8 +117,6 @@ struct link_author {
   std::string user{};        // Empty for the node's operator, who has no login.
   std::uint64_t random = 0;  // A new number for each command.
   std::int64_t now = 0;      // milliseconds since 1970
-  // False while the cluster has a member that cannot run a shovel with an AMQP 1.0 end.
-  bool may_use_amqp10 = true;
 };
 // A parameter that means nothing here is kept for others who know it.
 struct put_parameter {
@@ -132,17 +130,13 @@ inline constexpr std::string_view cluster_name_parameter = "cluster_name";
 // The node at which a service is registered. The catalog's actor fills it in.
 struct service_host {
   std::optional<node_number> home{};  // nullopt on a standalone node
-  bool supports_workers = true;
   // Returns true if the node's program has the kind, or its store has actors of it.
   std::function<bool(const std::string& kind)> has_kind{};
-  bool supports_controls = true;
   std::int64_t date = 0;
   // Returns what to store for a schedule or a call limit in a definitions file. `present` may be null.
   result<boost::json::object> (*check_definition)(std::string_view kind, std::string_view name,
                                                   const boost::json::object& given,
                                                   const boost::json::object* present) = nullptr;
-  bool supports_capnp_kinds = true;  // it also covers activities
-  bool supports_0_5 = true;
 };
 // Puts a built-in kind into use, with its shard, and raises its revision to at least `revision_min`.
 struct use_builtin {
@@ -182,8 +176,7 @@ struct import_definitions {
   std::shared_ptr<import_report> report{};
   // True: the file has nothing else, and is refused if none of it can be taken.
   bool is_alone = false;
-  // Without one, links and the federation keys of policies are inactive.
-  std::optional<link_author> author{};
+  link_author author{};
   service_host host{};
 };
 // Keeps parts of files of definitions that mean nothing here, so that exports give them back

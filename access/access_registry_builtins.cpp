@@ -51,8 +51,6 @@ std::int64_t access_registry::revision_of(std::string_view kind) const {
 }
 
 result<access_answer> access_registry::apply(const use_builtin& c, touched& out) {
-  if (!c.host.supports_controls)
-    return overloaded("this requires that all members of the cluster run this version: upgrade the others");
   if (c.host.home ? !home_of_kind(c.kind) : !shard_rule_of(c.kind).is_sharded()) {
     if (auto claimed = claim({{{c.kind, shard_rule{c.kind}}}, c.host.home}, out); !claimed) return claimed;
   }

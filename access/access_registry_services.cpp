@@ -83,22 +83,6 @@ result<void> check_kind_leaves_program(const access_registry& access, const serv
                               next.shard_rule_of(kind).key, "release");
 }
 
-result<void> check_members_support(const kind_manifest& kind, const service_host& host) {
-  const auto needs_upgrade = [](const std::string& what) {
-    return overloaded(what + " require that all members of the cluster run this version: upgrade the others");
-  };
-  if (!host.supports_workers) return needs_upgrade("workers");
-  if (!host.supports_capnp_kinds && (kind.is_capnp || kind.is_activity))
-    return needs_upgrade(kind.is_capnp ? "workers in C++" : "activities in workers");
-  if (!host.supports_controls && (!kind.updates.empty() || kind.reuse != id_reuse::join))
-    return needs_upgrade("the updates and the option 'reuse' of the workflow " + in_quotes(kind.name));
-  if (!host.supports_0_5 && (kind.has_tombstones || std::ranges::any_of(kind.indexes, is_list_name)))
-    return needs_upgrade("the lists and tombstones of the kind " + in_quotes(kind.name));
-  if (!host.supports_0_5 && !kind.outputs.empty())
-    return needs_upgrade("the outputs of the kind " + in_quotes(kind.name));
-  return {};
-}
-
 bool is_cpp_release(const service_manifest& release) {
   return std::ranges::all_of(release.kinds, &kind_manifest::is_capnp);
 }
@@ -180,7 +164,6 @@ result<void> access_registry::check_new_release(const service_manifest& next,
                                                 const service_host& host) const {
   for (const auto& kind : next.kinds) {
     const auto& name = kind.name;
-    if (auto checked = check_members_support(kind, host); !checked) return checked;
     if (const auto* const owner = service_of_kind(name); owner != nullptr && owner->name != next.service) {
       return refused("the kind " + in_quotes(name) + " belongs to the service " + in_quotes(owner->name) +
                      ": use another kind name, or delete that service first");

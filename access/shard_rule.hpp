@@ -15,9 +15,9 @@
 
 namespace posthorn {
 
-// Members of a cluster support shards from this version of their protocol on.
+// An entry of the metadata's log creates shards only if the log had reached this member protocol by then.
 inline constexpr std::uint16_t sharding_protocol = 5;
-// From this version on, they support splits, the recovery of actors, forgetting, maps and indexes.
+// The same for splits and the recovery of actors.
 inline constexpr std::uint16_t succession_protocol = 6;
 
 // The metadata keeps a cluster singleton as a kind with one shard, whose name starts with this.

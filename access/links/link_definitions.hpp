@@ -61,8 +61,6 @@ struct shovel_definition {
   // For an AMQP 1.0 destination. Each entry replaces the message's entry of that name, and is a scalar.
   field_table properties{}, application_properties{}, message_annotations{};
 
-  [[nodiscard]] bool uses_amqp10() const noexcept { return source.address || destination.address; }
-
   friend bool operator==(const shovel_definition&, const shovel_definition&) = default;
 };
 

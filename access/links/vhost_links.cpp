@@ -99,9 +99,6 @@ result<void> activate_link(vhost_entry& vhost, const put_parameter& command, con
     return refused("the value is larger than " + std::to_string(vhost_links::value_size_max) + " bytes");
   auto parsed = parse_link_parameter(vhost.what.name, command.component, command.name, *command.value);
   if (!parsed) return parsed.error();
-  if (const auto* shovel = std::get_if<shovel_definition>(&*parsed);
-      shovel != nullptr && shovel->uses_amqp10() && !author.may_use_amqp10)
-    return refused("the protocol amqp10 is not available until all members of the cluster are upgraded");
   if (auto allowed = check_link_rights(*parsed, author.user, users); !allowed) return allowed;
 
   const auto key = link_key(command.component, command.name);

@@ -213,7 +213,7 @@ TEST_CASE("what was kept unread is exported, through a restart, until it has a s
   constexpr auto text = R"({"vhosts": [{"name": "v"}],
     "users": [{"name": "u", "hashing_algorithm": "rabbit_password_hashing_md5", "password_hash": "AAECAwQFBgcICQoLDA0ODxAREhM="}],
     "policies": [{"vhost": "v", "name": "behind", "pattern": "(?<=a)b", "definition": {"max-length": 3}},
-                 {"vhost": "v", "name": "fed", "pattern": "", "definition": {"federation-upstream-set": "all"}}],
+                 {"vhost": "v", "name": "odd", "pattern": "", "definition": {"max-length": 1, "of-a-plugin": 1}}],
     "parameters": [{"vhost": "v", "component": "shovel", "name": "s", "value": {"a": 1}}],
     "shovels": {"a": 1}})";
   const auto import = [&] {
@@ -228,7 +228,7 @@ TEST_CASE("what was kept unread is exported, through a restart, until it has a s
     auto fields = boost::json::parse(made.record(record).value()).as_object();
     fields.erase("posthorn-later");
     const auto rest = boost::json::serialize(fields);
-    CHECK(rest.find("federation-upstream-set") == std::string::npos);
+    CHECK(rest.find("of-a-plugin") == std::string::npos);
     CHECK(rest.find("md5") == std::string::npos);
   }
   auto back = stored_and_restored(made);
@@ -236,7 +236,7 @@ TEST_CASE("what was kept unread is exported, through a restart, until it has a s
   const auto exported = to_json(back.exported(), "");
   CHECK(exported.at("policies").as_array().size() == 2);
   CHECK(boost::json::serialize(exported).find("(?<=a)b") != std::string::npos);
-  CHECK(boost::json::serialize(exported).find("federation-upstream-set") != std::string::npos);
+  CHECK(boost::json::serialize(exported).find("of-a-plugin") != std::string::npos);
   CHECK(exported.at("parameters").as_array().size() == 1);
   CHECK(exported.at("shovels") == boost::json::object{{"a", 1}});
   CHECK(back.users().find("u")->password.algorithm() == "rabbit_password_hashing_md5");

@@ -79,17 +79,6 @@ TEST_CASE("a link keeps its instance until it is deleted, and its site for ever"
   CHECK(link_site_of(s.vhost()) == number);
 }
 
-TEST_CASE("a shovel with an AMQP 1.0 end needs a cluster whose members all support it", "[links]") {
-  constexpr auto with_address =
-      R"({"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp://","dest-protocol":"amqp10","dest-address":"a"})";
-  site s;
-  auto early = s.author("guest");
-  early.may_use_amqp10 = false;
-  CHECK(s.run(put_parameter{"/", "shovel", "s", json_value(a_shovel).value(), early}));
-  CHECK_FALSE(s.run(put_parameter{"/", "shovel", "s", json_value(with_address).value(), early}));
-  CHECK(s.set(shovel_component, "s", with_address));
-}
-
 TEST_CASE("a link's owner and numbers are neither exported nor imported", "[links]") {
   site from, to;
   REQUIRE(from.set(shovel_component, "s", a_shovel, ""));
