@@ -27,7 +27,7 @@ public:
   transaction_table transactions;
 
 private:
-  // It is first stored with a record of a transaction, because members of older releases cannot decrypt it.
+  // It is first stored with a record of a transaction.
   std::optional<coordinator_gap> unstored_gap_;
   bool has_gap_record_ = false;
 };

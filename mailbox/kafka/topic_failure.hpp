@@ -19,7 +19,7 @@ namespace posthorn::kafka {
     case refusal::kind::not_found: return {error_code::unknown_topic_or_partition, no.text};
     case refusal::kind::access_refused: return {error_code::topic_authorization_failed, no.text};
     case refusal::kind::resource_error: return {error_code::request_timed_out, no.text};
-    default: return {error_code::policy_violation, no.text};  // A limit, or a member that is too old.
+    default: return {error_code::policy_violation, no.text};  // A limit.
   }
 }
 

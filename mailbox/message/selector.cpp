@@ -227,11 +227,6 @@ private:
   std::size_t like_steps_ = 0;
 };
 
-bool contains_amqp_sql(const selector_node& node) noexcept {
-  return node.what == selector_node::kind::amqp_sql ||
-         std::any_of(node.operands.begin(), node.operands.end(), contains_amqp_sql);
-}
-
 }  // namespace
 
 result<selector_ptr> message_selector::parse(std::string_view text) {
@@ -262,8 +257,6 @@ bool message_selector::matches(std::span<const std::byte> properties, const fiel
                                const envelope* message) const {
   return selector_evaluation{properties, &headers, message}.holds(*root_);
 }
-
-bool message_selector::has_amqp_sql() const noexcept { return contains_amqp_sql(*root_); }
 
 result<selector_ptr> selector_in(const field_table& arguments) {
   const auto* value = arguments.find(selector_argument);

@@ -39,8 +39,6 @@ public:
   [[nodiscard]] bool matches(std::span<const std::byte> properties, const field_table& headers,
                              const envelope* message = nullptr) const;
   [[nodiscard]] const std::string& text() const noexcept { return text_; }
-  // Whether the text contains `AMQP(...)`, which a node without AMQP 1.0 cannot parse.
-  [[nodiscard]] bool has_amqp_sql() const noexcept;
 
 private:
   message_selector() = default;

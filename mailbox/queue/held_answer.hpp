@@ -16,7 +16,7 @@ enum class outcome : std::uint8_t {
   returned,   // back to where it stood, as a failed delivery
   discarded,  // for good
   released,  // back to where it stood; only a quorum queue makes a difference between this and `returned` [amqp 47]
-  unsent,  // requeued as if it had never been delivered; needs member protocol 10
+  unsent,  // requeued as if it had never been delivered
 };
 [[nodiscard]] constexpr bool comes_back(outcome how) noexcept {
   return how == outcome::returned || how == outcome::released || how == outcome::unsent;

@@ -91,7 +91,7 @@ struct mailbox_rules {
 [[nodiscard]] std::int64_t expiry_of(const mailbox_rules* rules, const envelope& message, std::int64_t now);
 
 // With `keeps_arrival`, a message without a TTL "expires" this many milliseconds after it came. The time is thus stored,
-// replicated and moved between clocks like any expiry. A timer of 0.4.0 for it does not overflow.
+// replicated and moved between clocks like any expiry. A timer for it does not overflow.
 inline constexpr std::int64_t arrival_offset = std::int64_t{250} * 365 * 24 * 3'600'000;
 // Returns when a message came to a mailbox with `keeps_arrival`, or 0 if an earlier version has stored it.
 [[nodiscard]] std::int64_t arrival_of(const envelope& message, std::int64_t expires_at);

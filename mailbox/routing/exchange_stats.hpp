@@ -47,6 +47,4 @@ private:
   std::atomic<std::uint64_t> turn_{0};
 };
 
-using exchange_figures = exchange_stats;  // the name in 0.2
-
 }  // namespace posthorn

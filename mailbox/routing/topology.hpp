@@ -186,7 +186,7 @@ struct bind {
   std::string source, destination, routing_key, arguments;
   connection_id by{};
   queue_ptr actor{};  // the durable actor of the destination's name, if there is one; or one of a feed's kind
-  // The argument x-selector applies. The virtual host sets this if every member supports selectors.
+  // The argument x-selector applies. It is false in the stored bindings of releases without selectors.
   bool selects = false;
 };
 struct unbind {
