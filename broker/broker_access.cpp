@@ -7,7 +7,6 @@
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/interfaces/metadata_log.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/queues/queue_port.hpp"
 
@@ -187,12 +186,6 @@ void broker::administrate(access_command command, std::function<void(const resul
     }
     return;
   }
-  // Older members cannot end a single pass, so the user is signed out everywhere until all are upgraded.
-  constexpr std::uint16_t single_sign_out_protocol = 4;
-  if (auto* const ending = std::get_if<end_passes>(&command);
-      ending != nullptr && context().schema != nullptr &&
-      context().schema->protocol() < single_sign_out_protocol)
-    ending->signed_in_at.reset();
   if (const auto kept = context().quotas->check(command, *access(), context()); !kept) {
     if (answer) answer(kept.error());
     return;

@@ -185,28 +185,6 @@ struct node_context {
   [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
     return others == nullptr || home_of(id) == number;
   }
-  // Returns true if every member supports MQTT, STOMP, selectors, browsing and scheduled delivery. That is always
-  // so on a standalone node, and once true it stays true.
-  [[nodiscard]] bool members_support_gateways() const noexcept;
-  // The same for shovels and federation.
-  [[nodiscard]] bool members_support_links() const noexcept;
-  // The same for Kafka topics.
-  [[nodiscard]] bool members_support_topics() const noexcept;
-  // The same for AMQP 1.0 and ZMTP.
-  [[nodiscard]] bool members_support_amqp10() const noexcept;
-  // The same for all that the release 0.4.0 added. Each later release has at most one such gate.
-  [[nodiscard]] bool members_support_0_4() const noexcept;
-  [[nodiscard]] bool members_support_0_5() const noexcept;
-  // Aliases of the gate of 0.4.0, named after the features that wait for it.
-  [[nodiscard]] bool members_support_sagas() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_identities() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_workers() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_controls() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_capnp_kinds() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_packed_runs() const noexcept { return members_support_0_4(); }
-  [[nodiscard]] bool members_support_transactions() const noexcept { return members_support_0_4(); }
-  // The reason to give a client that asks for one of these, such as "MQTT", too early.
-  [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 
   // Users, permissions and policies: broker/interfaces/catalog_port.hpp. Fixed before the first actor.
   std::shared_ptr<access_port> access;

@@ -1,6 +1,5 @@
 #include "broker/catalog/catalog_proposer.hpp"
 
-#include "access/links/federation_policy.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/metadata_log.hpp"
@@ -27,26 +26,6 @@ result<access_answer> apply_wholly(access_registry& next, const access_command& 
   const auto* closed = std::get_if<close_vhost>(&command);
   if (outcome && closed != nullptr) return next.on(forget_vhost{closed->name}, touched);
   return outcome;
-}
-
-// An older member could not read the record of a virtual host with active links.
-result<access_answer> apply_without_links(access_registry& next, access_command command,
-                                          access_registry::touched& touched) {
-  if (const auto* put = std::get_if<put_parameter>(&command); put != nullptr && put->author)
-    return refused(node_context::needs_upgrade(put->component).text);
-  if (const auto* put = std::get_if<put_policy>(&command);
-      put != nullptr && has_active_federation(put->value))
-    return refused(node_context::needs_upgrade("federation").text);
-  if (auto* import = std::get_if<import_definitions>(&command)) import->author.reset();
-  return apply_wholly(next, command, touched);
-}
-
-access_command without_amqp10_shovels(access_command command) {
-  if (auto* put = std::get_if<put_parameter>(&command); put != nullptr && put->author)
-    put->author->may_use_amqp10 = false;
-  if (auto* import = std::get_if<import_definitions>(&command); import != nullptr && import->author)
-    import->author->may_use_amqp10 = false;
-  return command;
 }
 
 }  // namespace
@@ -101,12 +80,8 @@ std::vector<access_record> catalog_proposer::try_waiting() {
     waiting_.pop_front();
     const auto& command = one.request.command;
     if (const auto* report = report_in(command)) one.report_before = *report;
-    one.outcome = node_.members_support_amqp10() ? apply_wholly(next, command, touched)
-                  : node_.members_support_links()
-                      ? apply_wholly(next, without_amqp10_shovels(command), touched)
-                      : apply_without_links(next, command, touched);
-    // An older member would drop the identity when it changes the record.
-    if (node_.members_support_identities()) next.identify_new_vhosts(*before, node_.clock.date(), touched);
+    one.outcome = apply_wholly(next, command, touched);
+    next.identify_new_vhosts(*before, node_.clock.date(), touched);
     encrypt_new_vhosts(next, touched, node_.store.keys());
     // If the next request made the same name anew, the records would not show that anything was deleted.
     if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;

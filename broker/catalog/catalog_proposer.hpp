@@ -48,6 +48,4 @@ private:
   phase phase_ = phase::trying;  // of `proposed_`
 };
 
-using access_proposer = catalog_proposer;  // the name in 0.3
-
 }  // namespace posthorn

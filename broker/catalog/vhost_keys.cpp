@@ -156,8 +156,7 @@ void find_key_problems(const node_context& node, std::vector<problem>& out) {
                  "new data is not encrypted yet: " +
                      (lacking == nullptr ? "the members are still storing the keys"
                                          : "the node " + in_quotes(lacking->node) +
-                                               " is down, runs an older version, or lacks the master key " +
-                                               key_name(master))});
+                                               " is down, or lacks the master key " + key_name(master))});
 }
 
 void add_key_metrics(const node_context& node, metrics_text& out) {

@@ -22,7 +22,7 @@ class metrics_text;
 struct node_context;
 struct problem;
 
-// What one node has reported about its keys. A node that is down, is older or has no key reports nothing.
+// What one node has reported about its keys. A node that is down or has no key reports nothing.
 struct member_keys {
   std::string node{};
   std::vector<std::uint32_t> masters{};

@@ -47,7 +47,7 @@ public:
   // The reply has one outcome. The proposal changes nothing if the records are no longer at version
   // `built_on`.
   virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;
-  // Returns the member protocol that all members are known to have; 0 while one of them may be older than 4.
+  // Returns the member protocol that all members are known to have. It never decreases.
   [[nodiscard]] virtual std::uint16_t protocol() const noexcept = 0;
   // Sends messages to the other nodes for the recent history of their exchanges, as far as the links have
   // capacity.
@@ -73,7 +73,5 @@ public:
 [[nodiscard]] inline bool replaces_mailbox(const metadata_log* schema, mailbox_id id) {
   return schema != nullptr && schema->is_replacement(id);
 }
-
-using schema_log = metadata_log;  // the name in 0.3
 
 }  // namespace posthorn

@@ -33,10 +33,6 @@ void call_remote_coordinator(const queue_definition& coordinator, std::string id
   const auto vhost = coordinator.port ? port_of(coordinator).origin->vhost.lock() : nullptr;
   if (!vhost) return then({error_code::coordinator_not_available});
   const auto& node = port_of(coordinator).origin->node;
-  if (!node.members_support_transactions()) {
-    const bool lists = std::holds_alternative<transaction_list>(request);
-    return then({lists ? error_code::none : error_code::transactional_id_not_found});
-  }
   node.calls->call(
       journal_key_of(port_of(coordinator)), call_service::kafka,
       {encode_transaction_message({vhost->name(), coordinator.name, coordinator.id, request, std::move(id)})},

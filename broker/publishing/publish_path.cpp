@@ -91,7 +91,7 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
   if (!is_program || !is_default) out.figures = exchange.figures;
   if (is_scheduled(message.properties())) [[unlikely]] {
     out.guarded = find_guarded(node_, where, exchange.definition.name, key, message.properties());
-    return route_scheduled(node_, client_.vhost, out.queues);
+    return route_scheduled(client_.vhost, out.queues);
   }
   std::vector<std::string_view> histories;
   where.route(exchange, key, message.properties(), out.queues,

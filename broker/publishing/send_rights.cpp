@@ -63,7 +63,7 @@ send_rights::answer send_rights::admit(const guarded_receivers& receivers, envel
   }
   if (auto no = check(receivers, message->exchange(), properties)) return no;
   if (first.is_topic && receivers.size() == 1) return std::nullopt;
-  if (!requests::is_digest_key(key) || !node_.members_support_identities()) return std::nullopt;
+  if (!requests::is_digest_key(key)) return std::nullopt;
   return add_mark_header(message, requests::shared_key_header);
 }
 

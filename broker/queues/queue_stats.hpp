@@ -106,6 +106,4 @@ private:
   change change_;
 };
 
-using queue_figures = queue_stats;  // the name in 0.2
-
 }  // namespace posthorn

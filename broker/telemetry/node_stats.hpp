@@ -99,6 +99,4 @@ struct node_stats {
   }
 };
 
-using node_figures = node_stats;  // the name in 0.2
-
 }  // namespace posthorn

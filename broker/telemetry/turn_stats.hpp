@@ -56,6 +56,4 @@ private:
   std::atomic<std::shared_ptr<timer_list>> timers_;  // most actors never have one
 };
 
-using turn_figures = turn_stats;  // the name in 0.2
-
 }  // namespace posthorn

@@ -87,8 +87,7 @@ public:
     }
     run_.await("the groups form", 20s, [this] {
       return all_.is_whole() && std::all_of(all_.machines.begin(), all_.machines.end(), [](const auto& one) {
-               return one.running->node->access()->placement_of("second") != nullptr &&
-                      supports_orders(one.running->node->context());
+               return one.running->node->access()->placement_of("second") != nullptr;
              });
     });
     all_.on_ready = [this, before = all_.on_ready](process& node) {

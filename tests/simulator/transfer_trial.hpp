@@ -49,10 +49,8 @@ public:
       const auto group = port_of(*client(place)->find(source)).group;
       if (!node.has_lease(group)) run.hand_over(group, place);
       for (const auto& name : {source, "plain-" + source}) client(place)->mint(name, coins_per_source);
-      run.await("the coins are stored", 10s, [&] {
-        return node.has_lease(group) && client(place)->is_idle() &&
-               node.node->context().members_support_transactions();
-      });
+      run.await("the coins are stored", 10s,
+                [&] { return node.has_lease(group) && client(place)->is_idle(); });
     }
     has_begun_ = true;
   }

@@ -5,15 +5,8 @@
 
 namespace posthorn {
 
-std::optional<refusal> check_members_support(const node_context& node, const message_selector& selector) {
-  if (node.members_support_amqp10()) return std::nullopt;
-  if (!node.members_support_gateways()) return node_context::needs_upgrade(selector_argument);
-  if (selector.has_amqp_sql()) return node_context::needs_upgrade("AMQP(...) in a selector");
-  return std::nullopt;
-}
-
-std::optional<refusal> apply_selection(const node_context& node, const queue_port& queue,
-                                       const field_table& arguments, consumer_spec& spec) {
+std::optional<refusal> apply_selection(const queue_port& queue, const field_table& arguments,
+                                       consumer_spec& spec) {
   const auto invalid = [&](std::string_view name, const std::string& why) {
     return refusal{refusal::kind::precondition_failed,
                    "invalid arg " + quoted_name(name) + " for " + queue.described + ": " + why};
@@ -23,8 +16,6 @@ std::optional<refusal> apply_selection(const node_context& node, const queue_por
   const auto* const value = arguments.find(browse_argument);
   const auto browses = value != nullptr ? as_bool(*value) : false;
   if (!browses) return invalid(browse_argument, "expected bool, got " + std::string{type_name(value->type)});
-  if (*browses && !node.members_support_gateways()) return node_context::needs_upgrade(browse_argument);
-  if (auto no = *selector ? check_members_support(node, **selector) : std::nullopt) return no;
   if (*browses) {
     if (queue.stream)
       return invalid(browse_argument, "reading a stream consumes nothing; use x-stream-offset");

@@ -129,8 +129,7 @@ bool recalled_requests::confirm(const std::string& correlation, const recall& do
 }
 
 void recalled_requests::mark_if_redelivered(delivery& request) const {
-  // An older member would take the worker's replies for those of an earlier attempt.
-  if (!request.redelivered || !queue_.port.origin->node.members_support_0_5()) return;
+  if (!request.redelivered) return;
   auto properties = decode_properties(request.message->properties());
   if (!properties || !properties->correlation_id ||
       !requests::is_step(properties->reply_to.value_or(""), *properties->correlation_id) ||

@@ -12,11 +12,10 @@ std::uint64_t mailbox_parcel_id(const queue_port& stream) {
   return (name | (lasting_hash(std::to_string(stream.id.value)) & UINT32_MAX)) % parcel_id_min;
 }
 
-std::optional<refusal> apply_link_request(const node_context& node, const queue_port& queue,
-                                          const field_table& arguments, consume& wanted) {
+std::optional<refusal> apply_link_request(const queue_port& queue, const field_table& arguments,
+                                          consume& wanted) {
   const auto* const argument = arguments.find(link_argument);
   if (argument == nullptr) return std::nullopt;
-  if (!node.members_support_links()) return node_context::needs_upgrade(link_argument);
   const auto request = link_request_of(*argument);
   if (!request || !wanted.consumer.acknowledges || wanted.limit) {
     return refusal{refusal::kind::precondition_failed,
@@ -65,8 +64,6 @@ void start_link_at(consume& wanted, std::uint64_t offset) {
   wanted.reading = std::make_shared<const stream_reading>(stream_reading{
       {stream_start::from::offset, offset}, wanted.reading ? wanted.reading->filter : stream_filter{}});
 }
-
-void wrap_for_link(const queue_port& stream, delivery& one) { wrap_for_link(mailbox_parcel_id(stream), one); }
 
 void wrap_for_link(std::uint64_t parcel, delivery& one) {
   std::string encoded;

@@ -47,13 +47,11 @@ std::uint64_t surviving_end(const kafka::partition_log& log, std::int64_t epoch)
 
 std::uint64_t stream_parcel_id(const queue_port& stream) {
   const auto& node = stream.origin->node;
-  if (!node.members_support_identities()) return mailbox_parcel_id(stream);
   return link_source_bits(stream) | static_cast<std::uint32_t>((node.now() + link_time_ahead(node)) / 1000);
 }
 
 std::uint64_t partition_parcel_id(const queue_port& partition, const kafka::topic_id& topic,
                                   const kafka::partition_log& log) {
-  if (!partition.origin->node.members_support_identities()) return mailbox_parcel_id(partition);
   return link_source_bits(partition, topic) | static_cast<std::uint32_t>(log.state().epoch());
 }
 
@@ -80,7 +78,7 @@ void resume_in_stream(const queue_port& stream, std::int64_t oldest_arrival, con
 void resume_in_partition(const queue_port& partition, const kafka::topic_id& topic,
                          const kafka::partition_log& log, consume& wanted) {
   const auto& link = *wanted.link;
-  if (link.parcel == mailbox_parcel_id(partition) && partition.origin->node.members_support_identities())
+  if (link.parcel == mailbox_parcel_id(partition))
     return start_link_at(wanted, std::min(link.position, surviving_end(log, kafka::dated_epoch_min)));
   if (is_older_parcel_id(link.parcel))
     return resume_link(partition, wanted, sequence{static_cast<std::uint64_t>(log.end())});

@@ -4,7 +4,7 @@
 //
 //   bits 51 to 61   a hash of the name
 //   bits 33 to 50   a hash of the name with the stream's mailbox id, or with the topic's id
-//   bit  32         0. It is 1 in the ids of link_parcels.hpp, which are used while the cluster has an older member.
+//   bit  32         0. It is 1 in the ids of link_parcels.hpp, which a destination may still have stored.
 //   bits 0 to 31    a stream's time of the delivery in seconds, or a partition's leader epoch
 //
 // Threads   plain functions.

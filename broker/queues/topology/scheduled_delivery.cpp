@@ -81,9 +81,7 @@ queue_ptr find_scheduler(const vhost_port& vhost) {
   return exchange != nullptr && is_scheduler(exchange->definition) ? exchange->own_mailbox : nullptr;
 }
 
-std::optional<refusal> route_scheduled(const node_context& node, const vhost_port& vhost,
-                                       std::vector<queue_ptr>& out) {
-  if (!node.members_support_gateways()) return node_context::needs_upgrade("scheduled delivery");
+std::optional<refusal> route_scheduled(const vhost_port& vhost, std::vector<queue_ptr>& out) {
   const auto where = vhost.snapshot();
   if (const auto* found = where->find_exchange(scheduler_exchange);
       found != nullptr && !is_scheduler(found->definition)) {

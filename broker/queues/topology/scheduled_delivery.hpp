@@ -26,8 +26,7 @@ inline constexpr std::string_view scheduler_exchange = "posthorn.scheduled";
 }
 
 // Replaces routing for a publish that `is_scheduled`: appends the one destination that takes its `publish_batch`.
-[[nodiscard]] std::optional<refusal> route_scheduled(const node_context& node, const vhost_port& vhost,
-                                                     std::vector<queue_ptr>& out);
+[[nodiscard]] std::optional<refusal> route_scheduled(const vhost_port& vhost, std::vector<queue_ptr>& out);
 
 // Makes that destination, a pseudo queue with a forwarding port.
 [[nodiscard]] queue_ptr make_scheduler_entry(node_context& node, const std::shared_ptr<vhost_port>& vhost);

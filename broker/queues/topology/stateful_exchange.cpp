@@ -89,7 +89,7 @@ constexpr deduplication_rules scheduler_deduplication{.size_max = 100'000, .on_d
 std::optional<deduplication_key> key_of_delayed_send(const node_context& node, const envelope& message) {
   const auto properties = message.properties();
   if (!message.exchange().empty() || !is_scheduled(properties) || reply_to_of(properties) ||
-      !node.durable->knows(message.routing_key()) || !node.members_support_0_5())
+      !node.durable->knows(message.routing_key()))
     return std::nullopt;
   const auto headers = decode_table(headers_of(properties));
   if (!headers) return std::nullopt;

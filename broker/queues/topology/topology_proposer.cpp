@@ -3,10 +3,10 @@
 #include "base/fault_injection.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/queues/clients/consumer_selection.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/topology/vhost_topics.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/message/selector.hpp"
 #include "mailbox/routing/topics.hpp"
 
 #include <utility>
@@ -19,55 +19,6 @@ namespace {
 constexpr std::size_t imported_at_once_max = 128;
 
 refusal undecided(const error& why) { return {refusal::kind::resource_error, why.text}; }
-
-// An older member would route by a new binding without its selector.
-std::optional<refusal> enable_selector(topology_command& command, const node_context& node,
-                                       const vhost_port& vhost) {
-  auto* binding = std::get_if<bind>(&command);
-  if (binding == nullptr || binding->arguments.find(selector_argument) == std::string::npos)
-    return std::nullopt;
-  binding->selects = true;
-  if (node.members_support_gateways()) {
-    const auto arguments = decode_arguments(binding->arguments);
-    if (!arguments) return std::nullopt;
-    const auto selector = selector_in(*arguments);
-    return selector && *selector ? check_members_support(node, **selector) : std::nullopt;
-  }
-  topology trial{*vhost.snapshot()};
-  topology::changes changes;
-  if (auto no = trial.on(*binding, changes)) return no;
-  binding->selects = false;
-  if (changes.empty() || !std::get<binding_added>(changes.back()).binding->selector) return std::nullopt;
-  return node_context::needs_upgrade(selector_argument);
-}
-
-// An older member would reject the queue. The argument is only a hint for its placement.
-void drop_master_locator(declare_queue& queue) {
-  auto arguments = decode_arguments(queue.arguments);
-  if (!arguments || !arguments->contains("x-queue-master-locator")) return;
-  arguments->erase("x-queue-master-locator");
-  std::string encoded;
-  encode_table(*arguments, encoded);
-  queue.arguments = encoded.substr(sizeof(std::uint32_t));
-}
-
-// Rejects a command that an older member would not understand.
-std::optional<refusal> enable_features(topology_command& command, const node_context& node,
-                                       const vhost_port& vhost) {
-  if (auto* queue = std::get_if<declare_queue>(&command);
-      queue != nullptr && !node.members_support_identities())
-    drop_master_locator(*queue);
-  const auto* declared = std::get_if<declare_exchange>(&command);
-  if (declared != nullptr && kafka::declares_topic(*declared) && !node.members_support_topics())
-    return node_context::needs_upgrade("a Kafka topic");
-  if (declared != nullptr && !declared->passive && !node.members_support_links()) {
-    const auto type = exchange_type_of(declared->type);
-    const auto arguments = decode_arguments(declared->arguments);
-    if (type && arguments && routing_type_of(*type, *arguments) == exchange_type::federation_upstream)
-      return node_context::needs_upgrade(to_string(exchange_type::federation_upstream));
-  }
-  return enable_selector(command, node, vhost);
-}
 
 void reply_to_asker(const connection_actor& asker, reply what) {
   if (asker) caf::anon_send(asker, std::move(what));
@@ -108,7 +59,6 @@ std::optional<vhost_message> topology_proposer::take_interrupted() {
 
 void topology_proposer::on(topology_request asked) {
   complete(asked.command);
-  if (auto no = enable_features(asked.command, node_, port_)) return answer(asked, {std::move(no)});
   fault_site("vhost.proposing", port_.name());
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
     if (const auto outcome = try_out(asked.command); !outcome.has_changed) {
@@ -155,9 +105,8 @@ void topology_proposer::complete(topology_command& command) const {
   if (auto* declare = std::get_if<declare_queue>(&command)) {
     if (const auto actor = actor_named(declare->name)) declare->actor = actor->id;
   } else if (auto* binding = std::get_if<bind>(&command)) {
-    // An older member would take "kind/" for an actor.
-    const auto name = node_.members_support_topics() ? actor_to_bind(*binding) : binding->destination;
-    if (binding->kind == destination_kind::queue && actor_named(name))
+    if (binding->arguments.find(selector_argument) != std::string::npos) binding->selects = true;
+    if (binding->kind == destination_kind::queue && actor_named(actor_to_bind(*binding)))
       binding->actor = std::make_shared<const queue_definition>(actor_placeholder(binding->destination));
   } else if (auto* exchange = std::get_if<declare_exchange>(&command)) {
     choose_topic_ids(*exchange, node_);
@@ -256,10 +205,6 @@ void topology_proposer::go_on(running_import& import) {
     auto& command = commands[import.next];
     if (is_there(*port_.snapshot(), command)) continue;
     complete(command);
-    if (const auto no = enable_features(command, node_, port_)) {
-      import.refused.push_back(described(command) + ": " + no->text);
-      continue;
-    }
     if (what.commands.empty()) {
       const auto outcome = try_out(command);
       if (outcome.refused) import.refused.push_back(described(command) + ": " + outcome.refused->text);
