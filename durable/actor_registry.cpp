@@ -269,18 +269,8 @@ std::unique_ptr<message_handler> actor_registry::make_handler(queue_port& port) 
 std::shared_ptr<const key_epochs> actor_registry::epochs_for(const actor_kind& kind, journal* lead) {
   if (is_internal_actor(kind.name + '/')) return nullptr;
   auto& known = lead != nullptr ? leads_.at(lead->group()).epochs : own_epochs_;
-  if (known && (!known->all.empty() || !node_.members_support_sagas())) return known;
-  if (lead != nullptr) {
-    // Actors that woke before the cluster was upgraded keep the old keys until they sleep.
-    constexpr std::uint64_t headroom = std::uint64_t{1} << 40U;
-    sequence reserved{};
-    for (auto one = awake_.begin(); known && one != awake_.end(); ++one) {
-      if (one->second->group == lead->group())
-        reserved = std::max(reserved, {one->second->last_sequence + headroom});
-    }
-    return known = begin_key_epoch(node_, *lead, reserved);
-  }
-  return known = begin_key_epoch(node_, messages_at_start_);
+  if (known) return known;
+  return known = lead != nullptr ? begin_key_epoch(node_, *lead) : begin_key_epoch(node_, messages_at_start_);
 }
 
 // The caller holds the lock. In a cluster, `prepare_leads` does this.
@@ -562,7 +552,6 @@ void actor_registry::remove(const queue_port& port) {
 void actor_registry::give(std::string_view name, std::shared_ptr<actor_command> command) {
   const auto what = command->what;
   const auto done = [&command](const error& why) { command->report(why); };
-  if (!supports_orders(node_)) return done(refused("forgetting an actor" + std::string{orders_need_upgrade}));
   // A schedule would keep its definition, and never fire again.
   if (what == order_text::verb::forget && is_builtin_actor(name))
     return done(refused("actor '" + std::string{name} +

@@ -52,7 +52,7 @@ void actor_registry::on_lead_ended(group_id group) {
 }
 
 result<void> actor_registry::add_empty_shard(const std::string& kind) {
-  return homes_->claim({{kind, shard_rule{kind}}}, succession_protocol);
+  return homes_->claim(std::map<std::string, shard_rule>{{kind, shard_rule{kind}}});
 }
 
 void actor_registry::prepare_leads() {

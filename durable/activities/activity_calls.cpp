@@ -476,9 +476,7 @@ private:
     const auto kept = dying_ ? kept_.find(dying_->request.at) : kept_.end();
     auto state = kept != kept_.end() ? kept->second->attempts.state : calls::call{};
     if (dying_) add_unseen_attempts(*dying_, state);
-    const auto& so_far = state.so_far();
-    calls::reply_rejected(turn, turn.caller(), why, so_far,
-                          so_far.overdue != 0 || so_far.stop_by > node_.now(), raw_turn::reply_way::now);
+    calls::reply_rejected(turn, turn.caller(), why, state.so_far(), raw_turn::reply_way::now);
   }
 
   // --- cancellations ---
@@ -519,8 +517,7 @@ private:
     if (asked.when.box != nullptr) end_delay_of(name_of_call(*asked.message.message), *asked.when.box);
     const actor_kind::handler apply = [&](raw_turn& turn, std::span<const std::byte>, body_format) {
       const auto& order = *asked.message.message;
-      if (has_other_calls(asked.when) && turn.supports_maps() &&
-          node_.faults.in_workflows != "cancel_forgotten")
+      if (has_other_calls(asked.when) && node_.faults.in_workflows != "cancel_forgotten")
         stored_.record_cancellation(asked.message, asked.when.box->oldest());
       while (const auto call = stored_.find_named(name_of_call(order))) {
         permits::leave(turn, call_options::of(call->request.message->properties()).limit_or(kind_->name),
@@ -656,8 +653,6 @@ private:
     entries_.discard_turn();
     request asked{call.request, sent, when};
     auto out = with_own_turn(asked, [&](raw_turn& turn) {
-      if (!node_.members_support_controls())
-        throw turn_error{node_context::needs_upgrade("a heartbeat").text};
       call_heartbeat{last.at, call.request.attempts + 1U,
                      last.text.empty() || kind_->reads_only_json()
                          ? last.text

@@ -78,7 +78,6 @@ public:
 
   void on_cancel() {
     key_ = key_of_step(turn_.caller());
-    if (!turn_.supports_sagas()) return load() ? erase() : void();
     // The call has ended, but a worker may still hold an attempt that has timed out.
     if (!load()) call_.caller = turn_.caller().text();
     if (state_.is_cancelled()) return;
@@ -112,8 +111,7 @@ public:
     const auto how = worker_queue::end_in(reply, type, policy_.result, result_);
     // The result or the rejection of an earlier attempt is as good as any.
     const bool is_final = how.what <= calls::attempt_end::type::rejected && !call_.request.empty();
-    if (how.what == calls::attempt_end::type::done && !is_current && !state_.is_cancelled() &&
-        turn_.supports_sagas())
+    if (how.what == calls::attempt_end::type::done && !is_current && !state_.is_cancelled())
       worker_queue::recall(turn_, policy_.queue, correlation());
     if (how.what == calls::attempt_end::type::done || (is_current && state_.is_running()) ||
         (is_final && !state_.is_cancelled()))
@@ -187,8 +185,6 @@ private:
     options_ = call_options::of(properties);
     if (options_ == call_options{}) return;
     if (const auto why = options_.problem(); !why.empty()) throw permanent_failure{why};
-    if (!node().members_support_controls())
-      throw permanent_failure{node_context::needs_upgrade("a call with options").text};
     call_.properties.assign(properties.begin(), properties.end());
   }
 
@@ -223,8 +219,7 @@ private:
   void on_heartbeat(bool is_wanted) {
     const auto body = turn_.message().body();
     const std::string_view progress{reinterpret_cast<const char*>(body.data()), body.size()};
-    auto why = progress.empty() ? std::string{} : problem_of_progress(progress);
-    if (!node().members_support_controls()) why = node_context::needs_upgrade("a heartbeat").text;
+    const auto why = progress.empty() ? std::string{} : problem_of_progress(progress);
     if (is_wanted) why.empty() ? store_heartbeat(progress) : on_failure(why);
     // A worker may copy all properties of its request, and so name this actor.
     const auto worker = turn_.caller();
@@ -348,18 +343,16 @@ private:
     const auto& so_far = state_.so_far();
     const auto why = last.reason.empty() ? "the call has used all its attempts" : last.reason;
     if (caller && last.what == decision::type::reject) {
-      const bool may_be_running =
-          so_far.failed != 0 && state_.rules.timeout + state_.rules.heartbeat_timeout != 0;
-      calls::reply_rejected(turn_, *caller, why, so_far, may_be_running, way);
+      calls::reply_rejected(turn_, *caller, why, so_far, way);
     } else if (caller) {
       turn_.reply_error(*caller, why, way);
     }
     field_table headers{{"x-last-death-text", field_value::of_string(why)}};
-    const bool is_for_run = caller && is_step_of(*caller) && turn_.supports_sagas();
+    const bool is_for_run = caller && is_step_of(*caller);
     if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
     if (!is_for_run || !turn_.context().kind.drops_handled_failures)
       turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
-    if (!is_for_run || so_far.stop_by == 0 || !node().members_support_0_5()) return erase();
+    if (!is_for_run || so_far.stop_by == 0) return erase();
     // The run cancels the call next, and has to learn of the lost attempt.
     leave_limit();
     call_.request.clear();

@@ -38,13 +38,11 @@ void confirm_cancellation(raw_turn& turn, const reply_address& run, decision::ty
 }
 
 void reply_rejected(raw_turn& turn, const reply_address& caller, std::string_view why, const record& so_far,
-                    bool may_be_running, raw_turn::reply_way way) {
+                    raw_turn::reply_way way) {
   if (!so_far.may_have_effect || !turn.context().key.empty() ||
       !requests::is_step(caller.to, caller.correlation))
     return turn.reply_refusal(caller, why, way);
-  field_table headers{{std::string{requests::refused_repeat_header}, field_value::of_bool(true)}};
-  // A run of 0.4.0 knows only this header, and then waits for no attempt.
-  if (!may_be_running) headers.set(requests::refused_header, field_value::of_bool(true));
+  const field_table headers{{std::string{requests::refused_repeat_header}, field_value::of_bool(true)}};
   const auto text = json_text(boost::json::value(why));
   turn.post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},
                 {.correlation = caller.correlation, .headers = &headers}, /*must_exist=*/false);

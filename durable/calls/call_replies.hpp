@@ -20,9 +20,8 @@ std::int64_t announce_end_of_wait(raw_turn& turn, const requests::options& cance
                                   std::int64_t at_least = 0);
 // `how` is `close` or `close_unknown`.
 void confirm_cancellation(raw_turn& turn, const reply_address& run, decision::type how);
-// `may_be_running` says that an earlier attempt may not have ended.
 void reply_rejected(raw_turn& turn, const reply_address& caller, std::string_view why, const record& so_far,
-                    bool may_be_running, raw_turn::reply_way way);
+                    raw_turn::reply_way way);
 // An operator forgets the call's queue with this turn.
 void reply_forgotten(raw_turn& turn, const reply_address& caller);
 

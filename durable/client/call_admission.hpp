@@ -106,10 +106,6 @@ enum class alarm_passage : std::uint8_t {
     return refused("a deadline applies only to a call that gets a turn of an actor, but " + in_quotes(to) +
                    ' ' + std::string{why} + ": make the call without a deadline");
   }
-  if (!node.members_support_0_5())
-    return refused(
-        "a deadline requires that all members of the cluster run this version of Posthorn: upgrade the "
-        "others");
   if (!kinds_of(node).find_kind(kind_in_name(to)) && node.durable->knows(to))
     return refused("a deadline requires that this node runs the kind of " + in_quotes(to) +
                    ": call a node that does");

@@ -175,7 +175,6 @@ protected:
   answer check_waits(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0);
   [[nodiscard]] timer_write no_deadline(std::string_view question) const;
-  [[nodiscard]] std::chrono::milliseconds forget_after() const;
 
   // --- durable_actor_states.cpp ---
   answer put_state(const request& asked);

@@ -275,7 +275,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
   if (!asked.options.reminder.empty() && !turn.stashed())
     reminder_marks::on_handled(entries_, asked.options.reminder);
   entries_.commit_turn(sent.writes);
-  is_indexed_ = supports_orders(node_);
+  is_indexed_ = true;
   if (turn.stashed()) {
     out.what = verdict::stashed;
     out.changed = !sent.empty() || (next && *next != state_.state);
@@ -296,7 +296,7 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
   state_.life = actor_life::living;
   ++state_.turn;
   changed_ = true;
-  end_.on_turn(sent.writes, asked.when.now, forget_after());
+  end_.on_turn(sent.writes, asked.when.now, kind_->forget_after);
   last_event_ = event;
   to_be_written_ =
       to_be_written_ || has_changed_directly || (!kind_->journal.on() && next && *next != state_.state);
@@ -480,9 +480,8 @@ void actor_handler::derive(raw_turn& turn) {
   const auto& state = next ? *next : state_.state;
   // Most steps change nothing by which a run is found.
   if (!is_indexed_ || (has_changed && !(kind_->is_workflow && are_indexed_alike(state, state_.state)))) {
-    if (supports_orders(node_)) update_indexes(*kind_, state, entries_, state_owner());
-    if (kind_->is_workflow && node_.members_support_controls())
-      update_run_index(facts_of_run(state), entries_);
+    update_indexes(*kind_, state, entries_, state_owner());
+    if (kind_->is_workflow) update_run_index(facts_of_run(state), entries_);
   }
   if (!has_changed) return;
   const auto version =

@@ -40,11 +40,6 @@ timer_write actor_handler::no_deadline(std::string_view question) const {
   return deadline;
 }
 
-std::chrono::milliseconds actor_handler::forget_after() const {
-  return kind_->forget_after.count() != 0 && supports_orders(node_) ? kind_->forget_after
-                                                                    : std::chrono::milliseconds{0};
-}
-
 // The mailbox stays, so that waiting messages go to a fresh actor, and duplicates are still recognised. The
 // numbers of turns and events go on, because the same batch may contain turns of that actor.
 message_handler::answer actor_handler::forget(outgoing& sent, const occasion& when, bool has_asked) {
@@ -95,7 +90,7 @@ void actor_handler::plan_removal(outgoing& sent, std::int64_t now, std::int64_t 
 
 // A message that changes nothing must not leave an actor behind.
 message_handler::answer actor_handler::end_if_unborn(outgoing& sent, const occasion& when) {
-  if (exists() || state_.life == actor_life::forgotten || !supports_orders(node_)) return {};
+  if (exists() || state_.life == actor_life::forgotten) return {};
   auto out = forget(sent, when);
   out.is_forgotten = false;
   return out;
@@ -143,12 +138,12 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
     is_indexed_ = false;
     return {.why = std::move(out.why), .changed = !sent.empty()};
   }
-  if (order.what != verb::expire || forget_after().count() == 0) return without_effect();
+  if (order.what != verb::expire || kind_->forget_after.count() == 0) return without_effect();
   // A later release may keep its actors for longer.
-  const auto left = (forget_after() - order.idle_time).count();
+  const auto left = (kind_->forget_after - order.idle_time).count();
   if (left <= 0 && !when.others_wait) return forget_by_order(message, sent, when);
-  end_.repeat(sent.writes, when.now + (left > 0 ? left : forget_after().count()),
-              {verb::expire, forget_after()});
+  end_.repeat(sent.writes, when.now + (left > 0 ? left : kind_->forget_after.count()),
+              {verb::expire, kind_->forget_after});
   return {};
 }
 
@@ -252,14 +247,13 @@ message_handler::answer actor_handler::refresh(outgoing& sent, const occasion& w
   try {
     erase_former_indexes(*kind_, entries_);
     if (needs_values) update_indexes(*kind_, state_.state, entries_, state_owner());
-    if (kind_->is_workflow && node_.members_support_controls())
-      update_run_index(facts_of_run(state_.state), entries_);
+    if (kind_->is_workflow) update_run_index(facts_of_run(state_.state), entries_);
   } catch (const std::exception& e) {
     return of(verdict::failed, port_.described + ": " + e.what());
   }
   entries_.commit_turn(sent.writes);
-  if (forget_after().count() != 0 && !end_.is_set(when.now))
-    end_.on_turn(sent.writes, when.now, forget_after());
+  if (kind_->forget_after.count() != 0 && !end_.is_set(when.now))
+    end_.on_turn(sent.writes, when.now, kind_->forget_after);
   return sent.empty() ? without_effect() : answer{};
 }
 

@@ -38,7 +38,7 @@ void actor_handler::record_number(const request& asked, const sender_number& mes
   if (!senders_.has_sender(message.sender)) {
     if (const auto stored = replies_.find(key_of_sender(message.sender))) senders_.restore(stored->body);
   }
-  if (auto evicted = senders_.add(message, now); evicted && supports_orders(node_)) {
+  if (auto evicted = senders_.add(message, now)) {
     const auto key = key_of_sender(evicted->name);
     auto record = replies_.find(key).value_or(recorded_reply{});
     record.type = requests::done_type;
@@ -63,13 +63,11 @@ bool actor_handler::record_with_state(const request& asked, const recorded_reply
   if ((!is_in_session && given.waits_until <= now) || !given.key.starts_with(requests::private_key_prefix))
     return false;
   if (is_in_session) recent_.erase_ended(given.key, given.first_open);
-  if (!record.is_json || !exists() || !node_.members_support_workers()) return false;
+  if (!record.is_json || !exists()) return false;
   const auto ttl = is_in_session ? std::min(given.key_ttl, reply_retention) : reply_retention;
   recent_replies::reply line{given.key, record.request, now + ttl, record.type, record.body};
   if (!is_in_session || record.type.empty()) {
-    if (prepares() || kind_->journal.on() || state_.state.size() > state_with_replies_max ||
-        !supports_receipts(node_))
-      return false;
+    if (prepares() || kind_->journal.on() || state_.state.size() > state_with_replies_max) return false;
     line.waits_until = is_in_session ? now + ttl : given.waits_until;
     move_to_entries(recent_.take_abandoned(now - receipt_wait_max), asked.sent, now);
   } else if (!wants_snapshot()) {

@@ -166,8 +166,6 @@ message_handler::answer actor_handler::take_keyed(request& asked) {
   if (key.size() > requests::key_size_max)
     return of(verdict::rejected,
               "an idempotency key may have " + std::to_string(requests::key_size_max) + " bytes");
-  if (!supports_orders(node_))
-    return of(verdict::rejected, "an idempotency key" + std::string{orders_need_upgrade});
   if (asked.options.key_ttl == 0) recent_.erase_expired(asked.when.now);
   auto known = replies_.find(key);
   if (known && !replaces_failure(asked.options, *known)) return take_repeated(asked, std::move(*known));
@@ -261,7 +259,7 @@ message_handler::answer actor_handler::take_new(request& asked) {
       handle = kind_->find_handler(requests::step_reply_type);
     // The id may also come back with a message that the actor handles, such as the result of an activity.
     if (const auto rest = requests::rest_of(asked.correlation, name_, requests::key_prefix);
-        rest.size() > 1 && rest.size() <= requests::key_size_max + 1 && supports_orders(node_) &&
+        rest.size() > 1 && rest.size() <= requests::key_size_max + 1 &&
         (asked.options.is_deferred ||
          (handle == nullptr && reply_to_of(asked.message.message->properties()))))
       return take_deferred_reply(asked, rest.substr(1));
@@ -325,9 +323,8 @@ message_handler::answer actor_handler::without_handler(request& asked) {
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
-  // An actor that cannot start tells no run, and an older member would not list a failed compensation.
-  if (!requests::is_step(run, correlation_id_of(properties).value_or("")) || !recovered_ ||
-      !node_.members_support_sagas())
+  // An actor that cannot start tells no run.
+  if (!requests::is_step(run, correlation_id_of(properties).value_or("")) || !recovered_)
     return letter_fate::unhandled;
   if (kind_->drops_handled_failures) return letter_fate::dropped;
   dead.message = with_header(dead.message, handled_header, field_value::of_string(run));
@@ -358,7 +355,7 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
     return ends_ask ? answer{} : without_effect();
   entries_.discard_turn();
   auto key = key_of_record(asked.options, replies_);
-  if (key.size() > requests::key_size_max || !supports_orders(node_) || replies_.find(key)) key.clear();
+  if (key.size() > requests::key_size_max || replies_.find(key)) key.clear();
   const auto why =
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
   asked.options.key = key;

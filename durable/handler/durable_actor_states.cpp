@@ -148,7 +148,7 @@ message_handler::answer actor_handler::put_state(const request& asked) {
   take_state(std::move(next));
   state_.life = actor_life::living;
   ++state_.turn;
-  end_.on_turn(asked.sent.writes, asked.when.now, forget_after());
+  end_.on_turn(asked.sent.writes, asked.when.now, kind_->forget_after);
   // The messages that the former state has held up get their turns now.
   out.unstash = out.retries_unknown = true;
   return out;

@@ -1,8 +1,5 @@
 #include "durable/kinds/actor_command.hpp"
 
-#include "access/shard_rule.hpp"
-#include "broker/interfaces/metadata_log.hpp"
-#include "broker/node_context.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <array>
@@ -49,11 +46,5 @@ std::optional<order_text> order_text::in(const envelope& message) {
   }
   return std::nullopt;
 }
-
-bool supports_orders(const node_context& node) {
-  return node.schema == nullptr || node.schema->protocol() >= succession_protocol;
-}
-
-bool supports_receipts(const node_context& node) { return node.members_support_0_4(); }
 
 }  // namespace posthorn

@@ -18,7 +18,6 @@
 namespace posthorn {
 
 struct actor_erasure;
-struct node_context;
 struct state_change;
 
 struct order_text {
@@ -72,14 +71,5 @@ public:
 private:
   outcome done_;
 };
-
-// Returns true if all members of the cluster can store forgotten actors, maps and indexes.
-[[nodiscard]] bool supports_orders(const node_context& node);
-// The same for receipts, and for the lines of a state that wait for them: see `requests::received_header`.
-[[nodiscard]] bool supports_receipts(const node_context& node);
-inline constexpr std::string_view orders_need_upgrade =
-    " requires that all members of the cluster run this version of Posthorn: upgrade the others";
-
-using actor_order = actor_command;  // the name in 0.3
 
 }  // namespace posthorn

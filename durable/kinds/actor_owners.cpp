@@ -3,32 +3,16 @@
 #include "actors/supervisor.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/port_factory.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <charconv>
 #include <future>
-#include <thread>
 
 namespace posthorn {
 
 namespace {
-
-// A new cluster raises its protocol when all listed nodes have joined, or after ten seconds.
-result<void> wait_for_sharding(const node_context& node, const std::string& kind, std::uint16_t protocol) {
-  const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::seconds{15};
-  while (node.schema->protocol() < protocol) {
-    if (std::chrono::steady_clock::now() >= give_up_at) {
-      return overloaded(
-          "cannot create the shards of the kind '" + kind +
-          "': upgrade all members of the cluster to this version first, and run a majority of them");
-    }
-    std::this_thread::sleep_for(lease_poll_interval);
-  }
-  return {};
-}
 
 void log_other_shard_counts(const node_context& node, const std::map<std::string, shard_rule>& kinds) {
   const auto access = node.access->snapshot();
@@ -63,7 +47,7 @@ actor_owners::actor_owners(node_context& node, supervisor& tree,
   }
 }
 
-result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds, std::uint16_t protocol) {
+result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds) {
   const auto known = node_.access->snapshot();
   std::string unowned;
   std::map<std::string, shard_rule> wished;  // a later split needs the program's key and service
@@ -72,10 +56,7 @@ result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds,
     if (const auto* placed = known->placement_of(kind);
         placed != nullptr && !placed->is_sharded() && rule.is_sharded() && known->shard_rule_of(kind) != rule)
       wished.emplace(kind, rule);
-    if (known->home_of_kind(kind)) continue;
-    if (auto ready = rule.is_sharded() ? wait_for_sharding(node_, kind, protocol) : result<void>{}; !ready)
-      return ready;
-    unowned = kind;
+    if (!known->home_of_kind(kind)) unowned = kind;
   }
   if (!unowned.empty()) {
     const auto answered = std::make_shared<std::promise<result<access_answer>>>();
@@ -101,7 +82,7 @@ bool actor_owners::store_wished_rules() {
     const auto* const placed = known->placement_of(kind.first);
     return placed == nullptr || placed->is_sharded() || known->shard_rule_of(kind.first) == kind.second;
   });
-  if (!wished_.empty() && node_.schema->protocol() >= succession_protocol)
+  if (!wished_.empty())
     node_.access->post(
         access_request{claim_kinds{wished_, node_.number}, [](const result<access_answer>&) {}});
   return wished_.empty();

@@ -29,9 +29,7 @@ public:
                const std::map<mailbox_id, recovered_mailbox>& recovered);
 
   // Makes this node the owner of those kinds that have none, in one step. Blocks until the cluster has decided.
-  // New shards require that all members have `protocol`.
-  result<void> claim(const std::map<std::string, shard_rule>& kinds,
-                     std::uint16_t protocol = sharding_protocol);
+  result<void> claim(const std::map<std::string, shard_rule>& kinds);
   result<void> claim(const std::string& kind) {
     return claim(std::map<std::string, shard_rule>{{kind, shard_rule{}}});
   }

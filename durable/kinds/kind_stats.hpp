@@ -108,6 +108,4 @@ private:
   turn_counter group_turns_;  // null unless the actor is replicated
 };
 
-using kind_figures = kind_stats;  // the name in 0.2
-
 }  // namespace posthorn

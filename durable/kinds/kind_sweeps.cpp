@@ -62,14 +62,14 @@ std::string item_of_loss(std::string_view prefix, std::uint64_t number) {
 
 std::set<std::string> wanted_items(const node_context& node, const actor_kind& kind) {
   std::set<std::string> out;
-  if (checks_waits(kind) && node.members_support_0_5()) {
+  if (checks_waits(kind)) {
     const auto losses = node.access->snapshot()->losses();
     if (losses.count != 0) out.insert(item_of_loss(loss_item, losses.count));
     if (losses.last_torn != 0) out.insert(item_of_loss(torn_loss_item, losses.last_torn));
   }
   for (const auto& [name, indexer] : kind.indexes) out.insert(sweep_item(kind, name));
   if (!kind.indexes.empty() && kind.schema_version != 0) out.insert(item_of_release(kind));
-  if (kind.is_workflow && node.members_support_controls()) out.emplace(run_index_name);
+  if (kind.is_workflow) out.emplace(run_index_name);
   if (kind.forget_after.count() != 0) out.insert("forget_after");
   return out;
 }
@@ -112,10 +112,6 @@ struct kind_sweeps::sweep {
     record.restrict_to(wanted);
   }
   [[nodiscard]] bool has_work() const { return !is_done || !record.failed.empty() || !retried_after.empty(); }
-  // A sweep that began before all members were upgraded has left out the index of runs.
-  [[nodiscard]] bool lacks_run_index() const {
-    return kind->is_workflow && !wanted.contains(std::string{run_index_name});
-  }
   [[nodiscard]] bool lacks_loss(std::uint64_t number) const {
     return number != 0 && checks_waits(*kind) && !wanted.contains(item_of_loss(loss_item, number));
   }
@@ -279,12 +275,11 @@ bool kind_sweeps::go_on() {
     const std::lock_guard guard{mutex_};
     for (const auto& [key, one] : sweeps_) {
       const std::lock_guard own{one->mutex};
-      const bool is_outdated = (one->lacks_run_index() && node_.members_support_controls()) ||
-                               (one->lacks_loss(loss) && node_.members_support_0_5());
-      if (one->is_done && one->open_count == 0 && is_outdated) one->repeat(wanted_items(node_, *one->kind));
-      some_wait = some_wait || one->lacks_run_index() || one->lacks_loss(loss);
+      if (one->is_done && one->open_count == 0 && one->lacks_loss(loss))
+        one->repeat(wanted_items(node_, *one->kind));
+      some_wait = some_wait || one->lacks_loss(loss);
       if (!one->has_work() || one->is_paused || one->open_count != 0) continue;
-      const bool waits = node_.now() < one->retry_at || !supports_orders(node_);
+      const bool waits = node_.now() < one->retry_at;
       if (!waits) due.push_back(one);
       some_wait = some_wait || waits;
     }
@@ -367,7 +362,6 @@ result<kind_sweeps::coverage> kind_sweeps::coverage_of(const actor_kind& kind, g
                       : is_list_name(index)   ? "the list " + in_quotes(index.substr(1))
                                               : "the index " + in_quotes(index)) +
                      " of the kind '" + kind.name + "'";
-  if (!supports_orders(node_)) return error{errc::unreachable, which + std::string{orders_need_upgrade}};
   const std::lock_guard guard{mutex_};
   std::string failure;
   if (const auto found = sweeps_.find({group, kind.name}); found != sweeps_.end()) {

@@ -9,7 +9,6 @@
 
 namespace posthorn {
 
-// Version 0.4 takes every line for an item, and drops those that it does not need.
 sweep_record sweep_record::read(const std::string& text) {
   sweep_record out;
   std::istringstream lines{text};

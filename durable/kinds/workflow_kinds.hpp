@@ -10,8 +10,7 @@ namespace posthorn {
 
 struct node_context;
 
-// The node sets this header on a message to a run from HTTP or an SDK. With the property `user_id` instead, no
-// other user could publish its dead letter again.
+// Names the sender of a message to a run. The node only reads it, in stored messages that lack a calling user.
 inline constexpr std::string_view sending_user_header = "x-sending-user";
 
 // Returns nullopt if this program lacks the kind. Each thread caches all other answers, so it rarely takes a lock.

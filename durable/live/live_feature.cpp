@@ -32,8 +32,6 @@ std::string issuer_of_call(const node_context& node, const control_call& call,
 }
 
 void create_token(node_context& node, const control_call& call, const completion& done) {
-  if (!node.members_support_0_5())
-    throw call_failure{failure_kind::unavailable, node_context::needs_upgrade("a call token").text};
   auto arguments = call.arguments;
   // Another token does no harm, so a repeated request needs no key.
   arguments.erase("key");

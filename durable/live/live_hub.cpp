@@ -153,9 +153,8 @@ private:
 
   // Returns null if the poll may start.
   [[nodiscard]] answer_ptr check(const poll& asked) const {
-    if (!node_.members_support_0_5() || node_.calls == nullptr)
-      return failed_poll(failure_kind::invalid,
-                         node_context::needs_upgrade("a watch or a read of an output").text);
+    if (node_.calls == nullptr)
+      return failed_poll(failure_kind::unavailable, "this node is not ready for watches");
     if (asked.input.size() > poll::input_size_max)
       return failed_poll(failure_kind::invalid,
                          "the input of a watch may have " + std::to_string(poll::input_size_max) + " bytes");

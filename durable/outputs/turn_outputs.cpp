@@ -84,8 +84,6 @@ void count_output_events(const raw_turn& turn, std::string_view type, std::size_
 
 void append_values(const raw_turn& turn, std::string_view output, output_log& log,
                    std::span<const std::string_view> values, std::uint64_t attempt, chunk_origin origin) {
-  if (!turn.context().node.members_support_0_5())
-    throw turn_error{node_context::needs_upgrade("an output").text};
   log.append(values, attempt, origin, rule_of(turn, output));
   set_retention_timer(turn, output, log);
   count_output_events(turn, "value", values.size());
@@ -146,12 +144,10 @@ std::shared_ptr<attempt_output> make_attempt_output(node_context& node, const ac
                                                     attempt_output::settings given) {
   if (workflow.outputs.empty()) return nullptr;
   given.token = random_id(node);
-  given.check = [kind = workflow.name, declared = workflow.outputs,
-                 is_supported = node.members_support_0_5()](std::string_view output, std::string_view json) {
-    return is_supported ? problem_of_write(kind, declared, output, json)
-                        : node_context::needs_upgrade("an output").text;
+  given.check = [kind = workflow.name, declared = workflow.outputs](std::string_view output,
+                                                                    std::string_view json) {
+    return problem_of_write(kind, declared, output, json);
   };
-  given.follows_others = given.follows_others && node.members_support_0_5();
   return std::make_shared<attempt_output>(std::move(given));
 }
 

@@ -52,10 +52,9 @@ actor_entries::value index_value(const actor_kind& kind, const std::string& name
                      sort_key_of(entry->sort));
 }
 
-// The clock orders the revisions of an actor that was removed or restored. An older member would not update the entry.
+// The clock orders the revisions of an actor that was removed or restored.
 void add_revision(raw_turn& turn, field_table& to) {
   const auto& in = turn.context();
-  if (!in.node.members_support_0_5()) return;
   const std::string key{actor_entry::revision_tag};
   auto revision = static_cast<std::uint64_t>(turn.now()) * 1000;
   if (const auto last = in.entries->get(key); last && last->size() == sizeof revision)

@@ -77,15 +77,13 @@ std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, sequence_r
   return out;
 }
 
-std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead, sequence reserved) {
+std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead) {
   auto out = std::make_shared<key_epochs>(stored_epochs(node, lead.group()));
   // The group may have adopted its actors from this node, when that was standalone.
   if (out->all.empty()) *out = stored_epochs(node, {});
-  // An older leader would give the same messages other keys.
-  if (out->all.empty() && !node.members_support_sagas()) return out;
   // Finding the oldest message takes a read for each mailbox, so a few epochs may stay unused. During a large backlog, all do.
   constexpr std::size_t unpruned_max = 16, page_size = 4096;
-  sequence_range waiting{out->all.size() < unpruned_max ? sequence{} : sequence_end, reserved};
+  sequence_range waiting{out->all.size() < unpruned_max ? sequence{} : sequence_end, sequence{}};
   for (mailbox_id from{};;) {
     const auto page = node.store.replicas().mailboxes_of(lead.group(), from, page_size);
     if (!page) node.on_store_failure("cannot read the actors from the store: " + page.error().text);
@@ -93,7 +91,7 @@ std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& l
     if (page->size() >= page_size) waiting.first = {};
     for (const auto& one : *page) {
       if (one.path.empty()) continue;
-      if (reserved == sequence{}) out->taken_over_at = node.clock.date();
+      out->taken_over_at = node.clock.date();
       waiting.last = std::max(waiting.last, one.used);
       if (waiting.first == sequence{}) continue;
       const auto first = node.store.replicas().load(one.id, {{{1}, waiting.first}, 1, 0, true});

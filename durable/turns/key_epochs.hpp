@@ -45,10 +45,7 @@ struct key_epochs {
 // Call one of these before the first actor wakes in the journal. `waiting` covers the sequences of all stored
 // messages of actors.
 [[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, sequence_range waiting);
-// Returns no epochs while the cluster has an older member, and can then be called again. The actors that have woken
-// by then must stay at or below `reserved`.
-[[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead,
-                                                                sequence reserved);
+[[nodiscard]] std::shared_ptr<const key_epochs> begin_key_epoch(node_context& node, journal& lead);
 
 // Like `random_id`, with one system call for many ids. Only turns may call it, because a fork would copy the unused ids.
 [[nodiscard]] std::uint64_t random_id_in_turn(node_context& node);

@@ -65,19 +65,18 @@ bool may_be_run(const raw_turn& turn, std::string_view name) {
   return is_run ? *is_run : turn.is_actor(name);
 }
 
-// Runs and the node's own kinds recognize their outdated reminders themselves. An older member would leave marks behind.
+// Runs and the node's own kinds recognize their outdated reminders themselves.
 bool marks_reminders(const raw_turn::parts& turn) {
   return turn.entries != nullptr && !turn.kind.is_workflow && !turn.kind.is_activity() &&
-         !is_internal_actor(turn.kind.name) && turn.node.members_support_0_5();
+         !is_internal_actor(turn.kind.name);
 }
 
 // The first delayed message of a virtual host declares its scheduler.
 std::shared_ptr<queue_port> scheduler_for_turn(const node_context& node) {
-  if (!node.members_support_0_5()) throw turn_error{node_context::needs_upgrade("a delayed message").text};
   const auto vhost = node.actors_vhost.lock();
   if (!vhost) throw turn_error{"the node is stopping"};
   std::vector<queue_ptr> unused;
-  if (const auto no = route_scheduled(node, *vhost, unused)) throw turn_error{no->text};
+  if (const auto no = route_scheduled(*vhost, unused)) throw turn_error{no->text};
   if (const auto scheduler = find_scheduler(*vhost)) return node.durable->port_for(*scheduler);
   vhost->post(import_topology{{scheduler_declaration()}, [](const auto&) {}});
   throw turn_postponed{"the exchange '" + std::string{scheduler_exchange} + "' is being declared"};
@@ -92,8 +91,6 @@ bool is_ask_timeout(const envelope& message) {
           has_field(headers_of(properties),
                     [](std::string_view name) { return name == reminder_marks::ask_timeout_header; }));
 }
-
-bool raw_turn::supports_sagas() const { return context().node.members_support_sagas(); }
 
 std::string raw_turn::address_of_activity(std::string_view activity) const {
   const auto& in = context();
@@ -238,13 +235,10 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
 void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
                           const call_options& options) {
   if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
-  if (options != call_options{} && !p_.node.members_support_controls())
-    throw turn_error{node_context::needs_upgrade("a call with options").text};
   field_table headers;
   options.add_headers(headers);
-  if (supports_sagas())
-    headers.add(std::string{requests::call_id_header},
-                field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
+  headers.add(std::string{requests::call_id_header},
+              field_value::of_string(p_.name + '#' + std::to_string(random_id(p_.node))));
   const auto other = translate(p_.kind, kinds_of(p_.node).find_kind(activity).get(), m, message_role::input);
   post_raw(address_of_activity(activity), other ? other->view() : m,
            {.correlation = correlation, .with_reply_to = true, .headers = &headers});
@@ -361,9 +355,6 @@ void node_turn::on_stash() {
                    ", reject messages instead, or raise " + limit};
 }
 
-void node_turn::on_forget() {
-  if (!supports_orders(p_.node)) throw turn_error{"forgetting an actor" + std::string{orders_need_upgrade}};
-  after_forget_.on_forget(*this);
-}
+void node_turn::on_forget() { after_forget_.on_forget(*this); }
 
 }  // namespace posthorn

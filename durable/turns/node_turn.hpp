@@ -85,7 +85,6 @@ private:
   [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
                                   const extras& with) const;
   void deliver(envelope_ptr message, bool must_exist, std::string_view to);
-  [[nodiscard]] actor_entries& entries_to_change() const;
   void write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                       std::chrono::milliseconds period);
 

@@ -63,6 +63,4 @@ private:
   std::list<std::pair<batch_number, std::shared_ptr<actor_command>>> orders_;
 };
 
-using held_replies = pending_replies;  // the name in 0.3
-
 }  // namespace posthorn

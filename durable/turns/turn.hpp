@@ -239,10 +239,6 @@ public:
   // Returns false for an actor that has had no turn yet, or none since it was forgotten.
   [[nodiscard]] bool exists() const noexcept { return facts_.exists; }
 
-  // Returns false while some member of the cluster is too old to store maps.
-  [[nodiscard]] bool supports_maps() const;
-  // See `node_context::members_support_sagas`.
-  [[nodiscard]] bool supports_sagas() const;
   // The values of maps have the kind's `state_format`.
   struct map_entry {
     std::string key;

@@ -1,5 +1,4 @@
 // The part of a turn that reads and writes the actor's maps.
-#include "durable/kinds/actor_command.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/turns/node_turn.hpp"
 
@@ -35,13 +34,6 @@ std::vector<raw_turn::map_entry> node_turn::map_page(std::string_view map, std::
   return out;
 }
 
-bool raw_turn::supports_maps() const { return supports_orders(context().node); }
-
-actor_entries& node_turn::entries_to_change() const {
-  if (!supports_orders(p_.node)) throw turn_error{"writing to a map" + std::string{orders_need_upgrade}};
-  return *p_.entries;
-}
-
 void raw_turn::check_map_value(std::string_view map, std::span<const std::byte> value) const {
   auto checked = check_stored(value);
   if (value.size() > actor_value_size_max)
@@ -52,13 +44,13 @@ void raw_turn::check_map_value(std::string_view map, std::span<const std::byte> 
 void node_turn::map_put(std::string_view map, std::string_view key, const typed_message& value) {
   check_map_value(map, value.body);
   after_forget_.on_write();
-  entries_to_change().set(map_key(map, key), actor_entries::value{value.body.begin(), value.body.end()});
+  p_.entries->set(map_key(map, key), actor_entries::value{value.body.begin(), value.body.end()});
 }
 
 void node_turn::map_erase(std::string_view map, std::string_view key) {
-  entries_to_change().set(map_key(map, key), std::nullopt);
+  p_.entries->set(map_key(map, key), std::nullopt);
 }
 
-void node_turn::map_clear(std::string_view map) { entries_to_change().erase_prefix(map_prefix(map)); }
+void node_turn::map_clear(std::string_view map) { p_.entries->erase_prefix(map_prefix(map)); }
 
 }  // namespace posthorn

@@ -25,7 +25,7 @@ namespace {
 // The rest of a correlation id with `requests::key_prefix` is one of these letters, and the key.
 constexpr char json_letter = 'j', capnp_letter = 'c';
 
-// The holder of a call token sends each request with a private key. Other callers get the same bytes as from version 0.4.
+// The holder of a call token sends each request with a private key. Other callers get no mark.
 std::string rejection_body(const envelope& request, const reply_address& caller, std::string_view why,
                            raw_turn::reply_way way) {
   auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});

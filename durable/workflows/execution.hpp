@@ -92,8 +92,6 @@ public:
   [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
   [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
   [[nodiscard]] std::set<std::uint32_t> unread_signals() const override;
-  // The code has continued as new, but its node may drop the unread signals. Throws `run_stopped` if that stops the run.
-  void check_unread_signals(bool may_stop);
   // Replays the history of a run that is cancelled or terminated, and destroys the coroutines. Returns a warning for
   // each step that their destructors lose. Nothing else of this object is of use afterwards.
   [[nodiscard]] std::vector<std::string> find_dropped_steps(std::vector<history_entry> history,

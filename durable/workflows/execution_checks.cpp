@@ -168,18 +168,6 @@ void execution::check_lost_updates() {
   });
 }
 
-void execution::check_unread_signals(bool may_stop) {
-  expects(continuation_ != nullptr, "only a continuation keeps the signals that steps have taken");
-  for (const auto& step : taken_signals_) {
-    if (step->is_read_) continue;
-    report("its code continues as new without reading " + step_in_source(step->spec, step->line) +
-               ", which a step has taken. A node of version 0.4 loses that signal: read it first, or upgrade "
-               "posthornd",
-           may_stop);
-  }
-  if (has_stopped()) throw run_stopped{stop_reason_};
-}
-
 void execution::check_end() {
   for (const auto& weak : std::exchange(bugs_, {})) {
     if (const auto bug = weak.lock()) bug->report();

@@ -158,8 +158,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   }
   const bool has_open_ends = next.what != type::succeed
                                  ? attempts.state.has_open_ends()
-                                 : (so_far.overdue != 0 || so_far.stop_by > turn_.context().when.now) &&
-                                       turn_.context().node.members_support_0_5();
+                                 : so_far.overdue != 0 || so_far.stop_by > turn_.context().when.now;
   if (is_last && (!has_open_ends || spec.kind == step_kind::compensate)) {
     steps_.mark_settled(step);
     functions_->forget_attempts(id);

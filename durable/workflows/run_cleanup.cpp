@@ -30,9 +30,7 @@ std::uint32_t open_cancel_step(const std::vector<history_entry>& entries) {
 }  // namespace
 
 bool run_turn::must_defer_cancellation() {
-  if (run_.state != run_state::running || !stop_reason(turn_).empty() ||
-      !turn_.context().node.members_support_0_5())
-    return false;
+  if (run_.state != run_state::running || !stop_reason(turn_).empty()) return false;
   // The code has had no turn in which to register its clean-up again.
   if (run_.entry_count == 1) return history_.has_continued();
   const auto entries = history_.read();
@@ -71,9 +69,7 @@ void run_turn::on_deferred_cancellation() {
 void run_turn::check_destructors() {
   const bool has_coroutines = run_.state == run_state::running && run_.entry_count > 1;
   const auto& context = turn_.context();
-  // A cluster without sagas refuses a termination.
-  if (!has_coroutines || run_.is_cleaning_up() || !stop_reason(turn_).empty() ||
-      !context.when.crash.empty() || !turn_.supports_sagas())
+  if (!has_coroutines || run_.is_cleaning_up() || !stop_reason(turn_).empty() || !context.when.crash.empty())
     return;
   if (host_ != nullptr) return is_in_cpp_worker() ? host_->check_destructors() : void();
   execution code{turn_.self(), &workflow_.code, {.revisions = &workflow_.revisions, .is_check = true}};

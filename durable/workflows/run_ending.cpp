@@ -140,8 +140,7 @@ void run_turn::note_unresolved() {
   run_.has_failed_compensation = false;
   for (const auto& step : states_of(entries)) {
     if (!step.is_unknown() && !step.is_failed_compensation()) continue;
-    if (step.is_failed_compensation())
-      run_.has_failed_compensation = run_.state != run_state::terminated && turn_.supports_sagas();
+    if (step.is_failed_compensation()) run_.has_failed_compensation = run_.state != run_state::terminated;
     if (++count <= named_max) run_.warning += (count == 1 ? "" : "; ") + unresolved_in_words(step);
   }
   if (count > named_max) run_.warning += "; and " + std::to_string(count - named_max) + " more";
@@ -220,12 +219,6 @@ bool run_turn::refuse_if_missing() {
   return true;
 }
 
-bool run_turn::refuse_if_mixed(const std::string& what) {
-  if (turn_.supports_sagas()) return false;
-  refuse(what + std::string{orders_need_upgrade});
-  return true;
-}
-
 void run_turn::leave_code() {
   run_.begins_at = 0;
   if (run_.state == run_state::none) {
@@ -270,8 +263,7 @@ void run_turn::on_cancel(const std::string& reason) {
 }
 
 void run_turn::on_terminate(const std::string& reason) {
-  if (refuse_if_missing() || refuse_if_mixed("terminating a run") || run_.state == run_state::terminated)
-    return;
+  if (refuse_if_missing() || run_.state == run_state::terminated) return;
   if (run_.has_ended() && !run_.has_failed_compensation)
     return refuse("the run is " + std::string{to_string(run_.state)} + ", and cannot be terminated");
   leave_code();
@@ -287,7 +279,7 @@ void run_turn::on_terminate(const std::string& reason) {
 }
 
 void run_turn::on_skip(std::uint32_t step) {
-  if (refuse_if_missing() || refuse_if_mixed("skipping a compensation")) return;
+  if (refuse_if_missing()) return;
   if ((run_.is_cleaning_up() || run_.is_cancellation_deferred()) && step == 0) {
     skip_cleanup();
     return history_.save();
@@ -343,9 +335,6 @@ void run_turn::on_retry() {
   if (run_.state != run_state::failed && !(run_.state == run_state::cancelled && owes_undo))
     return refuse("the run is " + std::string{to_string(run_.state)} +
                   ": only a failed or stopped run can be retried");
-  if ((owes_undo || has_step(entries, step_kind::child)) && has_step(entries, step_kind::compensate) &&
-      refuse_if_mixed("retrying this run"))
-    return;
   if (const auto why = run_.is_cancelled ? "" : undo_in_doubt(); !why.empty())
     return refuse("the run cannot be retried yet: " + why);
   run_.retried_at = turn_.now();

@@ -61,10 +61,8 @@ bool run_turn::try_deliver(run_code& code, waiting_event event) {
 // `since` is 0 if the event counts from now.
 bool run_turn::try_deliver(run_code& code, std::uint32_t step, step_outcome how, std::int64_t since) {
   history_entry end{history_entry::event::ended, step, event_time(), {}, std::move(how)};
-  end.resumes_losers = turn_.supports_sagas();
-  // An older member would replay the entry without this field.
-  if (turn_.context().node.members_support_0_5())
-    end.since = since == 0 ? end.at : std::min(std::max(since, run_.last_since), end.at);
+  end.resumes_losers = true;
+  end.since = since == 0 ? end.at : std::min(std::max(since, run_.last_since), end.at);
   return code.try_deliver(std::move(end));
 }
 

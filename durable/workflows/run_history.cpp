@@ -540,8 +540,7 @@ void run_history::append(const history_entry& entry) {
     put_value(turn_, history_map, numbered_key(record.chunk_count++), 0, chunk);
     record.tail.clear();
     record.unpacked_tail_size = 0;
-  } else if (record.tail.empty() ? turn_.context().node.members_support_packed_runs()
-                                 : record.unpacked_tail_size != 0) {
+  } else if (record.tail.empty() || record.unpacked_tail_size != 0) {
     append_packed(bytes, record.tail);
     record.unpacked_tail_size += static_cast<std::uint32_t>(bytes.size());
   } else {
@@ -552,8 +551,7 @@ void run_history::append(const history_entry& entry) {
 void run_history::clear() {
   if (record.chunk_count != 0) turn_.map_clear(history_map);
   // A run in the node has no release.
-  if (!record.release.empty() || (record.step_count != 0 && turn_.context().node.members_support_0_5()))
-    turn_.map_clear(attempt_map);
+  if (!record.release.empty() || record.step_count != 0) turn_.map_clear(attempt_map);
   record.chunk_count = record.entry_count = record.step_count = record.unpacked_tail_size = 0;
   record.history_size = record.key_state = 0;
   record.last_since = 0;

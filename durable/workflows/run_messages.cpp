@@ -29,7 +29,6 @@ void run_turn::on_signal(const value& signal) {
 }
 
 void run_turn::on_update(const value& update) {
-  if (decline_if_mixed("an update")) return;
   if (run_.state == run_state::none) {
     if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
     turn_.mark_not_found();
@@ -124,12 +123,6 @@ void run_turn::decline(const std::string& why) {
   if (!waits || start_headers::of(turn_.message().properties()).is_detached) return turn_.reject(why);
   turn_.reply_refusal(caller, why, raw_turn::reply_way::now);
   if (run_.state == run_state::none && stop_reason(turn_).empty()) turn_.forget();
-}
-
-bool run_turn::decline_if_mixed(std::string_view feature) {
-  if (turn_.context().node.members_support_controls()) return false;
-  decline(node_context::needs_upgrade(feature).text);
-  return true;
 }
 
 }  // namespace posthorn::workflows

@@ -15,6 +15,5 @@ namespace posthorn::workflows {
 
 // Adds one problem of each kind for each workflow, which counts up to 1,000 of the runs that this node leads.
 void find_run_problems(const node_context& node, std::vector<problem>& out);
-inline constexpr auto& find_failed_compensations = find_run_problems;  // the name in 0.4
 
 }  // namespace posthorn::workflows

@@ -51,7 +51,7 @@ boost::json::object shown_plan(const reset_plan& plan) {
 }  // namespace
 
 void run_turn::on_reset(std::uint32_t step, const std::string& token) {
-  if (refuse_if_missing() || decline_if_mixed("resetting a run")) return;
+  if (refuse_if_missing()) return;
   if (!token.empty() && token == run_.reset_token)
     return reply_json(
         json_text(boost::json::object{{"step", run_.reset_step}, {"token", token}, {"done", true}}));

@@ -2,7 +2,6 @@
 
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/internal_actors.hpp"
-#include "broker/node_context.hpp"
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "mailbox/message/properties.hpp"
@@ -24,8 +23,7 @@ bool names_an_actor(const raw_turn& turn, std::string_view name) {
 
 std::string sender_of_message(const raw_turn& turn) {
   const auto& message = turn.message();
-  if (const auto user = user_of(message); !user.empty() && turn.context().node.members_support_0_5())
-    return sender_of_user(user);
+  if (const auto user = user_of(message); !user.empty()) return sender_of_user(user);
   if (const auto user = user_id_of(message.properties())) return client_sender + std::string{*user};
   if (const auto user = name_in_header(message.properties(), sending_user_header); !user.empty())
     return client_sender + user.substr(0, envelope::name_size_max);

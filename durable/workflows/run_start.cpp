@@ -15,7 +15,6 @@ namespace posthorn::workflows {
 void run_turn::on_start(value input) {
   check_size(input);
   const auto headers = start_headers::of(turn_.message().properties());
-  if (headers.reuse && decline_if_mixed("a policy for a reused id")) return;
   if (!admit_start(input, headers.reuse.value_or(workflow_.reuse), headers.parent_continuations)) return;
   const auto again = restart_for_parent();
   if (const auto why = again == run_restart::none ? "" : undo_in_doubt(); !why.empty())
@@ -37,11 +36,8 @@ void run_turn::on_start(value input) {
 }
 
 void run_turn::on_start_request(std::span<const std::byte> body) {
-  if (decline_if_mixed("this way to start a run")) return;
   auto asked = start_request::of(turn_.context().kind, body);
   check_size(asked.input);
-  if (asked.delay.count() != 0 && !turn_.context().node.members_support_0_5())
-    return decline(node_context::needs_upgrade("a delayed start").text);
   if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
   const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
   if (!only_signals &&
@@ -75,7 +71,6 @@ void run_turn::end_delay() {
 }
 
 void run_turn::begin_run(value input) {
-  if (!turn_.supports_maps()) throw turn_error{"a workflow" + std::string{orders_need_upgrade}};
   run_.state = run_state::running;
   run_.started_at = turn_.now();
   if (run_.parent == run_record::no_parent) run_.starter = sender_of_message(turn_);
@@ -152,8 +147,7 @@ run_restart run_turn::restart_for_parent() {
   const bool was_undone = asked.undone_at > run_.parent_undone_at;
   run_.parent_undone_at = std::max(run_.parent_undone_at, asked.undone_at);
   if (run_.state == run_state::none) run_.undone_at = asked.undone_at;
-  if (!run_.has_ended() || run_.state == run_state::terminated || !turn_.supports_sagas() ||
-      has_defect("child_not_rerun"))
+  if (!run_.has_ended() || run_.state == run_state::terminated || has_defect("child_not_rerun"))
     return run_restart::none;
   // The parent has not undone what the run did when an operator retried it later.
   if (was_undone && run_.retried_at < asked.undone_at) return run_restart::anew;

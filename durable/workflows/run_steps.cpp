@@ -79,20 +79,10 @@ void run_steps::address(history_entry& start) const {
   if (spec.has_deadline() && spec.until == 0)
     spec.due_on_clock = run_clock{turn_}.time_of(spec.due != 0 ? spec.due : start.at + spec.limit.count());
   if (spec.kind == step_kind::child) name_child(start);
-  const bool needs_controls = spec.kind >= step_kind::update || spec.has_options() ||
-                              (spec.kind == step_kind::child && !spec.receiver.empty());
-  if (needs_controls && !turn_.context().node.members_support_controls())
-    throw turn_error{node_context::needs_upgrade("this form of the step " + step_in_words(spec)).text};
-  if ((spec.is_function() || spec.has_undo) && !turn_.context().kind.reads_only_json() &&
-      !turn_.context().node.members_support_0_5())
-    throw turn_error{node_context::needs_upgrade("a local step or an undo in C++").text};
-  if ((spec.delay != 0 || spec.is_detached) && !turn_.context().node.members_support_0_5())
-    throw turn_error{node_context::needs_upgrade("a delayed message or a detached child").text};
   if (spec.kind != step_kind::call && spec.kind != step_kind::compensate && spec.kind != step_kind::function)
     return;
   if (auto receiver = receiver_of(spec); receiver != spec.name) spec.receiver = std::move(receiver);
-  // An older member would ignore the id, and so give the attempts that it runs another key.
-  if (spec.call_id == 0 && turn_.supports_sagas()) spec.call_id = id_of_step(history_.record, start);
+  if (spec.call_id == 0) spec.call_id = id_of_step(history_.record, start);
 }
 
 // The id begins like that of the parent, so that a shard key can keep the two together.
@@ -142,7 +132,7 @@ bool run_steps::try_post(const history_entry& start, bool is_retry) {
     return true;
   } catch (const turn_error&) {
     // Only a failed turn takes back a publish that has reached some of its queues.
-    if (count() != before || !turn_.supports_sagas()) throw;
+    if (count() != before) throw;
     return false;
   }
 }
@@ -239,12 +229,12 @@ void run_steps::end(history_entry entry) {
   if (history_.unsent.erase(entry.step)) {
     // The steps behind it need not wait for the back-off.
     turn_.retry_stopped();
-  } else if (how == step_end::done && has_earlier_attempt() && turn_.context().node.members_support_0_5()) {
+  } else if (how == step_end::done && has_earlier_attempt()) {
     entry.is_closing = true;
     history_.closing.add(closing_entry_of(entry));
     if (spec.is_function()) ask_for_attempt(entry.step);
   } else if (may_be_running(entry) && entry.step != settled_) {
-    entry.is_closing = turn_.supports_sagas();
+    entry.is_closing = true;
     cancel(entry);
   } else if (spec.kind == step_kind::compensate && how > step_end::failed &&
              (spec.is_function() || receiver_of(spec) != spec.name)) {

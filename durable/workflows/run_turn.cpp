@@ -181,7 +181,7 @@ void run_turn::begin_history(value_ptr input, std::uint64_t key_seed) {
   history_.append(
       {.at = event_time(),
        .spec = {.input = std::move(input), .receiver = sender_of_user(user_in_sender(run_.starter))},
-       .resumes_losers = turn_.supports_sagas()});
+       .resumes_losers = true});
 }
 
 void run_turn::on_reply() {
@@ -387,8 +387,6 @@ void run_turn::advance(run_code& code, unsigned events_max) {
 void run_turn::take_attributes(run_code& code) {
   const auto changes = code.take_attributes();
   if (changes.empty()) return;
-  if (!turn_.context().node.members_support_controls())
-    throw turn_error{node_context::needs_upgrade("an attribute of a run").text};
   auto changed = with_changes(run_.attributes, changes);
   if (!changed) code.stop(changed.error().text);
   run_.attributes = std::move(*changed);
@@ -407,10 +405,8 @@ void run_turn::return_signals(const std::set<std::uint32_t>& steps) {
 
 void run_turn::continue_as_new(value_ptr input) {
   fail_unanswered("continued as new");
-  if (turn_.context().node.members_support_controls()) {
-    history_.keep_first_input();
-    ++run_.continuations;
-  }
+  history_.keep_first_input();
+  ++run_.continuations;
   begin_history(std::move(input), run_.key_state);
   run_.release.clear();
   turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
@@ -437,8 +433,7 @@ void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
       continue;
     }
     if (entry.what == history_entry::event::noted) {
-      // An older member could not read the entry.
-      if (turn_.context().node.members_support_0_5()) history_.append(entry);
+      history_.append(entry);
       continue;
     }
     if (entry.spec.kind == step_kind::write) write_output(entry);

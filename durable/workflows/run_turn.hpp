@@ -163,7 +163,6 @@ private:
   void reply_json(std::string_view text);
   // Refuses the message, or dead-letters it if nobody waits for a reply.
   void decline(const std::string& why);
-  [[nodiscard]] bool decline_if_mixed(std::string_view feature);
 
   // --- run_cleanup.cpp ---
   // Returns true if clean-up code would miss events that came before this turn.
@@ -208,9 +207,8 @@ private:
   // Returns true if compensations or steps of clean-up code have started.
   [[nodiscard]] static bool is_undone(const std::vector<history_entry>& entries);
   void leave_code();
-  // These two return true if they have refused the request.
+  // Returns true if it has refused the request.
   [[nodiscard]] bool refuse_if_missing();
-  [[nodiscard]] bool refuse_if_mixed(const std::string& what);
   void refuse(const std::string& why) { turn_.reply_error(why); }
 
   raw_turn& turn_;

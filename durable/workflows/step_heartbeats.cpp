@@ -60,8 +60,7 @@ bool take_heartbeat(raw_turn& turn, const run_record& run) {
   std::from_chars(digits.data(), digits.data() + digits.size(), step);
   if (step > run.step_count || id != id_of_step(turn, run, step)) return true;
   const auto last = call_heartbeat::in(turn.message().body());
-  if (!last || requests::options::of(properties).is_reply_only ||
-      !turn.context().node.members_support_controls())
+  if (!last || requests::options::of(properties).is_reply_only)
     throw unreadable_message{"only the calls of activities have heartbeats"};
   store_heartbeat(turn, id, *last);
   return true;

@@ -80,24 +80,20 @@ void edit_limit(node_context& node, const std::string& name, const control::call
                 const std::function<json::object(const json::object*)>& change, const completion& done) {
   const auto stored = std::make_shared<json::object>();
   const auto editor = owner_for(by);
-  // A member of 0.4 cannot read a limit that has an owner.
-  const bool is_mixed = !node.members_support_0_5();
-  const auto edit = [change, stored, editor, is_mixed, removes_owner](const json::object* present) {
-    const auto owner = removes_owner ? json::value{} : next_owner(present, is_mixed ? json::value{} : editor);
+  const auto edit = [change, stored, editor, removes_owner](const json::object* present) {
+    const auto owner = removes_owner ? json::value{} : next_owner(present, editor);
     return *stored = with_owner(change(present), owner);
   };
-  const auto reply = [&node, name, by, stored, editor, is_mixed, done](const call_outcome& how) {
+  const auto reply = [&node, name, by, stored, editor, done](const call_outcome& how) {
     if (how.failure) return done(how);
     const auto access = node.access->snapshot();
-    const auto warn = [&](const std::string& text) {
-      node.log(log_severity::warning, "the user " + in_quotes(text_at(editor, "user")) +
-                                          " has set the call limit " + in_quotes(name) + ", but " + text);
-    };
-    if (!editor.is_null() && is_mixed && part(how.value, "created") == true)
-      warn("it applies to all kinds, because a member runs an older version");
-    if (const auto owner = owner_in(*stored); !editor.is_null() && excludes_kinds_of(*access, owner, by))
-      warn("it applies only to the kinds of its owner " + in_quotes(text_at(owner, "user")) +
-           ": name it in the option 'limit' of the calls, or use another name");
+    if (const auto owner = owner_in(*stored); !editor.is_null() && excludes_kinds_of(*access, owner, by)) {
+      node.log(log_severity::warning,
+               "the user " + in_quotes(text_at(editor, "user")) + " has set the call limit " +
+                   in_quotes(name) + ", but it applies only to the kinds of its owner " +
+                   in_quotes(text_at(owner, "user")) +
+                   ": name it in the option 'limit' of the calls, or use another name");
+    }
     done({described_limit(*access, name, *stored, how.value)});
   };
   controls_of(node).edit(limit_kind, name, edit, reply);

@@ -35,7 +35,6 @@ run_query query_of(const node_context& node, const argument_reader& given, const
   const auto& kind = out.filter.workflow;
   if (!sees_everything(by)) out.readable = permitted_names{*by.permissions, permission::read};
   if (out.readable.is_nothing()) by.require(permission::read, kind + '/');
-  if (!node.members_support_controls()) throw_invalid(node_context::needs_upgrade("a search for runs").text);
   if (is_internal_actor(kind) || !node.durable->knows(kind + "/0"))
     throw call_failure{failure_kind::not_found, "there is no workflow " + in_quotes(kind)};
   return out;

@@ -46,8 +46,6 @@ void require_change(const caller& by, std::string_view name) {
 }
 
 void require_kind(const node_context& node, const std::string& kind) {
-  if (!node.members_support_0_5())
-    throw_invalid(node_context::needs_upgrade("this operation on stored states").text);
   if (!is_path_part(kind) || is_internal_actor(kind) || !node.durable->knows(kind + "/0"))
     throw call_failure{failure_kind::not_found, "there is no kind " + in_quotes(shortened(kind))};
 }
@@ -308,7 +306,6 @@ void call_import(node_context& node, const control_call& call, const completion&
       call.arguments,
       {"lines", "replace", "dryRun", "allowUnknownFields", "withMessages", "overdue", "reason", "key"}};
   require_management(call.by, "an import");
-  if (!node.members_support_0_5()) throw_invalid(node_context::needs_upgrade("an import").text);
   json::object request{{"states", "change"},
                        {"for", "import"},
                        {"user", call.by.account},

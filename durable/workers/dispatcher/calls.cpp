@@ -10,7 +10,6 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/controls/core/stored_numbers.hpp"
-#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/known_senders.hpp"
 #include "durable/turns/recorded_replies.hpp"
 #include "mailbox/message/calling_user.hpp"
@@ -177,7 +176,6 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   properties.delivery_mode = std::uint8_t{2};
   if (const auto type = type_of_call(given, verb); !type.empty()) properties.type = type;
   auto headers = headers_of_call(given, verb, from.account);
-  if (!from.user.empty()) headers.add(std::string{sending_user_header}, field_value::of_string(from.user));
   if (!headers.empty()) properties.headers = std::move(headers);
   if (verb == call_verb::request) {
     properties.reply_to = from.reply_to;

@@ -25,7 +25,6 @@ enum class call_error : std::uint8_t { invalid, forbidden, not_found, timeout, u
 struct call_origin {
   std::string_view account{};                  // scopes idempotency keys and sender names
   std::string_view reply_to{}, correlation{};  // only a request uses these
-  std::string_view user{};                     // becomes `sending_user_header`, unless it is empty
   std::string_view user_text{};                // see mailbox/message/calling_user.hpp
 };
 

@@ -68,7 +68,6 @@ void dispatcher::finish(grant_id grant) {
   tasks_.erase(grant);
 }
 
-// Older members and older workers ignore the abort of a task that has ended.
 void dispatcher::drop_execution(worker_id at, grant_id grant, std::string_view run) {
   const auto known = workers_.find(at);
   if (known == workers_.end()) return;

@@ -139,10 +139,9 @@ void function_attempts::on_read(attempt& current, const task_event& read) {
   });
 }
 
-// A task without the field "heartbeatTimeout" sends no progress, which an older member would take for its result.
+// A task without the field "heartbeatTimeout" sends no progress.
 void function_attempts::add_heartbeats(const calls::record& so_far, const request& what, attempt& next,
                                        item& task) const {
-  if (!channel_.actor.node.members_support_controls()) return;
   task.head["heartbeatTimeout"] = what.spec.options.heartbeat_timeout;
   next.last.attempt = so_far.failed + so_far.lost + 1;
   if (!so_far.may_have_effect) return;
@@ -199,7 +198,7 @@ void function_attempts::start(const std::string& id, const request& what, calls:
                               what.spec.options.heartbeat_timeout != 0;
   if (!next.pages.entries && earlier == 0 && !has_time_limit && !next.pages.is_capnp) {
     task.head["mayAdvance"] = true;
-    if (channel_.actor.node.members_support_0_5()) task.head["inOrder"] = true;
+    task.head["inOrder"] = true;
     next.advanced_step = what.spec.function_step;
   }
   auto spec = channel_.new_spec(lane::steps);

@@ -155,17 +155,6 @@ std::string reason_in(const fields& result) {
   return cut_reason(info + out, reason_size_max);
 }
 
-bool needs_release_0_5(const item& result) noexcept {
-  const auto is_new = [](const boost::json::value& part) {
-    return part.is_object() &&
-           (part.get_object().contains("delay") || part.get_object().contains("detached"));
-  };
-  return std::ranges::any_of(std::array{"effects", "entries"}, [&](const char* name) {
-    const auto* const parts = result.head.if_contains(name);
-    return parts != nullptr && parts->is_array() && std::ranges::any_of(parts->get_array(), is_new);
-  });
-}
-
 void refuse_result(item& result, std::string_view reason) {
   const bool is_run = fields{result}.has("entries");
   for (const auto* name : {"effects", "entries", "ended"}) result.head.erase(name);

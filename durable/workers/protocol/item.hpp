@@ -16,9 +16,9 @@
 
 namespace posthorn::workers {
 
-// A message, a state or a result may have this many bytes. A frame has room for several.
-// The feature for delays, detached children and `retryAfter`.
+// Every node of 0.5.0 or later names this feature in `welcome`. Clients and workers refuse a node without it.
 inline constexpr std::string_view release_0_5_feature = "release-0.5";
+// A message, a state or a result may have this many bytes. A frame has room for several.
 inline constexpr std::size_t body_size_max = std::size_t{16} << 20, frame_size_max = std::size_t{64} << 20;
 
 class invalid_item : public std::runtime_error {
@@ -68,8 +68,6 @@ private:
 
 // Returns the field "reason", cut to a length that fits a header.
 [[nodiscard]] std::string reason_in(const fields& result);
-// Returns true if a result delays a message or detaches a child. A node of version 0.4 would ignore those fields.
-[[nodiscard]] bool needs_release_0_5(const item& result) noexcept;
 // Makes a result fail its turn, or stop its run.
 void refuse_result(item& result, std::string_view reason);
 // Returns the delay that a failed result asks for, or 0.

@@ -89,7 +89,7 @@ struct run_request {
   std::vector<history_entry> history{};  // empty if the task continues an execution
   std::optional<history_entry> event{};
   std::int64_t now = 0;
-  bool is_probe = false, is_from_0_4 = false;
+  bool is_probe = false;
 };
 
 std::vector<history_entry> read_run_history(worker_task& task) {
@@ -110,8 +110,7 @@ std::vector<history_entry> read_run_history(worker_task& task) {
 
 run_request read_run_request(worker_task& task) {
   const fields given{task.content()};
-  run_request out{
-      .now = given.number("now"), .is_probe = given.flag("probe"), .is_from_0_4 = task.is_from_0_4()};
+  run_request out{.now = given.number("now"), .is_probe = given.flag("probe")};
   if (given.has("history")) out.history = read_run_history(task);
   if (given.has("event")) out.event = history_entry_in(given.object("event"));
   return out;
@@ -143,11 +142,7 @@ std::optional<item> advance_run(execution& code, const execution::body& body, ru
         return std::nullopt;
     }
     is_replaying = false;
-    // Events lack this field while any member has version 0.4. That member may lead the run.
-    const bool may_have_old_leader = asked.event && asked.event->since == 0;
     if (asked.event) code.deliver(std::move(*asked.event), asked.now);
-    if (code.continuation() && (asked.is_from_0_4 || may_have_old_leader))
-      code.check_unread_signals(/*may_stop=*/asked.is_from_0_4);
     add_run_verdict(code, out);
     return out;
   } catch (...) {

@@ -29,8 +29,6 @@ public:
   virtual void send(item out, bool is_last) = 0;
   // The task runs a function from now on, which may block for any time.
   virtual void allow_blocking() {}
-  // Returns true if the task has come from a node of that version.
-  [[nodiscard]] virtual bool is_from_0_4() const { return false; }
   // Is stopped by an `abort`, and by the end of the connection.
   [[nodiscard]] virtual std::stop_token abort_token() const = 0;
 };

@@ -41,14 +41,11 @@ posthorn::result<service_manifest> manifest_of(const service& all) {
   return posthorn::workers::describe_service(all.kinds().value(), "1");
 }
 
-std::string store(posthorn::access_registry& catalog, const posthorn::result<service_manifest>& release,
-                  posthorn::service_host host = {}) {
+std::string store(posthorn::access_registry& catalog, const posthorn::result<service_manifest>& release) {
   if (!release) FAIL(release.error().text);
   posthorn::access_registry::touched unused;
-  return reason_of(
-      catalog.on(posthorn::put_release{.manifest = std::make_shared<const service_manifest>(*release),
-                                       .host = std::move(host)},
-                 unused));
+  return reason_of(catalog.on(
+      posthorn::put_release{.manifest = std::make_shared<const service_manifest>(*release)}, unused));
 }
 
 std::vector<std::byte> flat(capnp::StructSchema schema, std::string_view json) {
@@ -302,7 +299,7 @@ TEST_CASE("a setting that a manifest cannot carry is refused", "[manifest]") {
   CHECK_THAT(why_not(accounts().stash_max(SIZE_MAX)), ContainsSubstring("stashMax"));
 }
 
-TEST_CASE("a kind changes sides only with its shard key, and when all members support it", "[manifest]") {
+TEST_CASE("a kind changes sides only with its shard key", "[manifest]") {
   const service same = service("bank").with(accounts()),
                 other = service("bank").with(accounts().shard_by(posthorn::before_first('.')));
   posthorn::access_registry catalog;
@@ -311,8 +308,6 @@ TEST_CASE("a kind changes sides only with its shard key, and when all members su
     return reason_of(catalog.on(posthorn::claim_kinds{{{"account", all.kinds()->front()->shards}}}, unused));
   };
   CHECK(add_to_program(same).empty());
-  CHECK_THAT(store(catalog, manifest_of(same), {.supports_capnp_kinds = false}),
-             ContainsSubstring("upgrade"));
   CHECK_THAT(store(catalog, manifest_of(other)), ContainsSubstring("this release shards it by"));
   CHECK(store(catalog, manifest_of(same)).empty());
   CHECK_THAT(add_to_program(other), ContainsSubstring("this program shards it by"));
