@@ -3,7 +3,6 @@
 #include "access/access_registry.hpp"
 #include "base/readable_text.hpp"
 #include "base/version.hpp"
-#include "broker/interfaces/metadata_log.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/link_parcel.hpp"
@@ -33,10 +32,7 @@ std::string current_server_properties(const gateway::server_context& server,
                            "authentication_failure_close", "per_consumer_qos", "direct_reply_to"}) {
     capabilities.add(name, field_value::of_bool(true));
   }
-  // A node that is catching up may not know yet that all members are upgraded, and a link would give up exactly once.
-  if (const auto& node = server.node.context();
-      node.members_support_links() || lease_of(node.schema) != lease_state::held)
-    capabilities.add(std::string{parcel_capability}, field_value::of_bool(true));
+  capabilities.add(std::string{parcel_capability}, field_value::of_bool(true));
   field_table properties;
   properties.add("capabilities", field_value::of_table(std::move(capabilities)));
   properties.add("cluster_name", field_value::of_string(cluster_name));

@@ -22,12 +22,6 @@ std::string login_remark(const broker::login_result& login) {
   return login.reason.empty() ? "" : ": " + login.reason;
 }
 
-bool members_support(const node_context& node, spoken protocol) noexcept {
-  if (protocol == spoken::workers) return node.members_support_workers();
-  if (protocol == spoken::amqp10 || protocol == spoken::zmtp) return node.members_support_amqp10();
-  return protocol == spoken::amqp || node.members_support_gateways();
-}
-
 std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
 
 }  // namespace
@@ -108,8 +102,6 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   auto& server = connection_.server();
   if (const auto& why = server.settings.closed_because; !why.empty())
     return open_refusal{kind::unavailable, why};
-  if (const auto& traits = connection_.served().traits; !members_support(node_, traits.detected_as))
-    return open_refusal{kind::unavailable, node_context::needs_upgrade(traits.title).text};
   const auto& name = request.vhost;
   const auto access = server.node.access();
   const auto entry = access->find_vhost(name);

@@ -59,7 +59,7 @@ struct open_request {
 
 struct open_refusal {
   enum class kind : std::uint8_t {
-    unavailable,  // The node is a standby, or the cluster is not fully upgraded.
+    unavailable,  // The node is a standby.
     no_vhost,
     access_refused,
     use_another_node,  // The node is drained, fenced or busy.

@@ -184,7 +184,7 @@ void broker_session::start_commit(running_commit& run) {
     one.channel->committing = one.tx;
     one.tx->begin_commit(one.channel->published.last());
   }
-  const bool is_atomic = node_.transaction_manager != nullptr && node_.members_support_transactions();
+  const bool is_atomic = node_.transaction_manager != nullptr;
   run.is_single = is_atomic && is_single_publish(run.shares);
   run.at = is_atomic && !run.is_single ? commit_phase::collecting : commit_phase::finishing;
 }

@@ -59,11 +59,11 @@ void post_consume(connection& client, const session_channel& c, const channel_ho
   spec.priority = wishes.priority;
   spec.weight = wishes.weight;
   spec.timeout = wishes.timeout;
-  if (auto no = apply_selection(node, port, arguments, spec))
+  if (auto no = apply_selection(port, arguments, spec))
     return caf::anon_send(client.self(), reply{token, std::move(*no)});
   if (holder.shares_limit) wanted.limit = c.limit;
   if (port.stream && is_new) wanted.reading = reading_of(arguments, node.clock);
-  if (auto no = apply_link_request(node, port, arguments, wanted))
+  if (auto no = apply_link_request(port, arguments, wanted))
     return caf::anon_send(client.self(), reply{token, std::move(*no)});
   // A stream reserves no parcel, so there is none to drain or release.
   if (port.stream && wanted.link && wanted.link->what != link_request::mode::take) {

@@ -37,7 +37,6 @@ std::optional<refusal> broker_session::route_to_link_queue(session_channel& c, c
 
 std::optional<refusal> broker_session::forward_parcel(session_channel& c, const envelope& message) {
   constexpr auto invalid = refusal::kind::precondition_failed;
-  if (!node_.members_support_links()) return node_context::needs_upgrade("an exactly-once link");
   if (!c.replies || !c.confirming)
     return refusal{invalid, "a parcel needs confirms and a consumer of direct replies"};
   const auto parcel = read_parcel(message.body());

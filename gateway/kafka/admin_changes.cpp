@@ -59,8 +59,6 @@ failure change_outcome(const refusal* no) {
 }
 
 failure validate_topic_change(call& c, topology& trial, const posthorn::topology_command& command) {
-  if (!c.node().context().members_support_topics())
-    return topic_failure(node_context::needs_upgrade("a Kafka topic"));
   topology::changes ignored;
   const auto no = decide(trial, c.node().access()->find_vhost(trial.vhost()).get(), command, ignored);
   return change_outcome(no ? &*no : nullptr);

@@ -64,13 +64,10 @@ void forward_request(call& c, node_number node, const body_coder& write_request,
                        }));
 }
 
-// Until all members know the requests of transactions, this node handles them, and refuses.
 template <class Request>
 node_number node_for_request(call& c, const Request& request) {
-  const auto& node = c.shared().node;
-  if (names_transaction<Request> && !node.members_support_transactions()) return node.number;
   if constexpr (Request::api == api_key::init_producer_id) {
-    return request.transactional_id ? node_for_group(c, *request.transactional_id) : node.number;
+    return request.transactional_id ? node_for_group(c, *request.transactional_id) : c.shared().node.number;
   } else if constexpr (names_transaction<Request> && Request::api != api_key::txn_offset_commit) {
     return node_for_group(c, request.transactional_id);
   } else {

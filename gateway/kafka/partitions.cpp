@@ -19,8 +19,6 @@ found_partition access_partition(call& c, std::string_view topic, std::int32_t i
 void ask_partition_at(call& c, node_number node, const queue_definition& partition, partition_request request,
                       std::function<void(partition_answer)> then) {
   if (node == c.shared().node.number) return call_partition(partition, std::move(request), std::move(then));
-  if (std::holds_alternative<list_producers>(request) && !c.shared().node.members_support_transactions())
-    return then({error_code::unsupported_version});
   c.shared().peers.ask(
       node, peer_partition_call{c.vhost().name(), partition.name, partition.id, std::move(request)},
       std::move(then));

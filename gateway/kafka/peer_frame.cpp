@@ -16,7 +16,6 @@ public:
 
   void part(peer_frame& m) {
     parts(m.number, m.body);
-    // Older nodes take this for padding.
     if (auto* const request = std::get_if<peer_request>(&m.body); request != nullptr && request->user.empty())
       part(request->external);
   }
@@ -31,7 +30,7 @@ private:
   void untagged(Parts&... all) {
     (part(all), ...);
   }
-  // Ends a structure with the parts that members below protocol 18 neither send nor read.
+  // Ends a structure with parts in a tagged field. They keep their values if a frame lacks that field.
   template <class... Parts>
   void tagged(Parts&... all) {
     if (!wire_.is_reading()) {

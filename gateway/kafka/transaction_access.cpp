@@ -10,24 +10,20 @@ namespace {
 
 std::string transaction_resource(const std::string& id) { return "transaction:" + id; }
 
-std::optional<failure> check_transaction_use(call& c, bool is_permitted) {
-  constexpr auto forbidden = error_code::transactional_id_authorization_failed;
-  if (!is_permitted)
-    return failure{forbidden, "a transactional id needs the write permission on transaction:ID"};
-  // A node that forwards such a request has learned of the upgrade, perhaps before this one.
-  if (c.connection() == nullptr || c.shared().node.members_support_transactions()) return std::nullopt;
-  return failure{c.is_current() ? forbidden : error_code::coordinator_not_available,
-                 node_context::needs_upgrade("a Kafka transaction").text};
+std::optional<failure> check_transaction_use(bool is_permitted) {
+  if (is_permitted) return std::nullopt;
+  return failure{error_code::transactional_id_authorization_failed,
+                 "a transactional id needs the write permission on transaction:ID"};
 }
 
 }  // namespace
 
 std::optional<failure> check_transactional_id(call& c, const std::string& id) {
-  return check_transaction_use(c, c.may(permission::write, transaction_resource(id)));
+  return check_transaction_use(c.may(permission::write, transaction_resource(id)));
 }
 
 std::optional<failure> check_transaction_lookup(call& c, const std::string& id) {
-  return check_transaction_use(c, may_describe_transaction(c, id));
+  return check_transaction_use(may_describe_transaction(c, id));
 }
 
 bool may_describe_transaction(call& c, const std::string& id) {

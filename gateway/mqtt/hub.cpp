@@ -1,7 +1,6 @@
 #include "gateway/mqtt/hub.hpp"
 
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/interfaces/metadata_log.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/mqtt/addresses.hpp"
@@ -84,8 +83,6 @@ void hub::clear_deleted_vhosts() {
     if (const auto same = now.find(name); same != now.end() && same->second.lock() == port.lock()) continue;
     const auto actor = actor_name(actor_role::retained, name);
     if (node.actors->home_of_actor(actor).value_or(node.number) != node.number) continue;
-    // With older members, the actor erases without a check. A node that is catching up must not cause that.
-    if (!node.members_support_identities() && lease_of(node.schema) != lease_state::held) continue;
     // Only the operation names the virtual host, so that the request does not depend on the deleted key.
     threads.front().calls.call(
         actor, {.number = next_stamp(), .operations = {{.what = operation::verb::clear, .text = name}}},

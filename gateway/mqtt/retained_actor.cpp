@@ -170,8 +170,7 @@ bool store_retained(const state_turn& turn, std::string_view vhost, table_state&
   state.count += before ? 0U : 1U;
   change_size(state, key, size_before, size);
   state.has_expiring = state.has_expiring || view.expires_at != 0;
-  // An older member would drop the counter, and keep the numbered messages.
-  if (turn.owner.context().members_support_identities()) step.message.serial = ++state.last_serial;
+  step.message.serial = ++state.last_serial;
   turn.put(topics_map, key, step, vhost);
   return true;
 }
@@ -189,10 +188,6 @@ void run_retained_turn(const state_turn& turn, const state_request& request) {
   const auto& first = request.operations.at(0);
   if (first.what == verb::find)
     return turn.respond(find_retained(turn, first.subscription.filter, first.text));
-  if (first.what == verb::clear) {
-    turn.respond({});
-    return turn.raw.forget();
-  }
   auto state = decode_record<table_state>(turn.raw.state_bytes());
   measure_some(turn, state);
   if (first.what == verb::retain_will && is_device_back(turn, first)) {

@@ -60,10 +60,7 @@ vhost_fence::status vhost_fence::status_of(const std::optional<vhost_reference>&
   const auto access = turn_.owner.access();
   const auto entry = access->find_vhost(vhost->name);
   if (entry && entry->identity == vhost->identity) return entry->closing ? status::deleted : status::current;
-  if (vhost->identity == 0 && !entry) {
-    if (!node.members_support_identities()) return status::current;
-    return has_lease ? status::deleted : status::unknown;
-  }
+  if (vhost->identity == 0 && !entry) return has_lease ? status::deleted : status::unknown;
   if (vhost->identity <= access->last_vhost_identity()) return status::deleted;
   // This node has not seen the creation yet. It never will if the promotion of a standby has lost it.
   const bool is_lost =
@@ -73,9 +70,7 @@ vhost_fence::status vhost_fence::status_of(const std::optional<vhost_reference>&
 
 bool vhost_fence::admit() const {
   const auto state = status_of(of_state_), request = status_of(of_request_);
-  // While the cluster has older members, a new virtual host gets no identity, and the notice itself erases.
-  if (turn_has_type(turn_, vhost_check_type) ||
-      (is_deletion_notice() && (is_recorded_ || turn_.owner.context().members_support_identities()))) {
+  if (turn_has_type(turn_, vhost_check_type) || is_deletion_notice()) {
     if (request_ != nullptr) turn_.respond({});
     if (state == status::deleted || !turn_.raw.exists()) erase_state();
     return false;
@@ -119,11 +114,8 @@ std::uint64_t vhost_fence::identity() const noexcept {
 void vhost_fence::record() const {
   if (is_recorded_ || !of_request_ || is_query() || turn_.raw.forgets()) return;
   const bool is_retained = turn_has_role(turn_, actor_role::retained);
-  if (of_request_->identity == 0) {
-    // Most sessions are in the first virtual host, and save these writes.
-    if (!turn_.owner.context().members_support_identities() || (!is_retained && of_request_->name == "/"))
-      return;
-  }
+  // Most sessions are in the first virtual host, and save these writes.
+  if (of_request_->identity == 0 && !is_retained && of_request_->name == "/") return;
   turn_.put(fence_map, fence_key, {.number = of_request_->identity, .text = of_request_->name});
   // This frees the space of an actor that gets no request after the deletion.
   const std::chrono::hours period{is_retained ? 1 : 24};

@@ -7,7 +7,6 @@
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/controls/core/control_hub.hpp"
-#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/turns/recorded_replies.hpp"
 #include "durable/turns/typed_kind.hpp"
 #include "durable/wait_reasons.hpp"
@@ -41,14 +40,6 @@ envelope_ptr repetition_of(const node_context& node, const topology& where, cons
   const auto type = type_property_of(*request);
   const bool is_harmless = type == requests::join_type || (kind && kind->is_query(type));
   return is_harmless ? request : workers::poll_for_reply(*request);
-}
-
-// A run on a member of version 0.4 records its sender from this header.
-std::string_view user_for_run(const node_context& node, const user* who, const workers::item& call) {
-  const auto to = workers::fields{call}.text_or("to");
-  if (who == nullptr || node.members_support_0_5() || to.find('/') == std::string_view::npos) return {};
-  const bool is_run = is_workflow_kind(node, kind_in_name(to)).value_or(false);
-  return is_run ? std::string_view{who->name} : std::string_view{};
 }
 
 // Returns the call with its `typeId` as the type, or nullopt unless its receiver has several structs of that name.
@@ -204,9 +195,8 @@ void calling::start_request(std::int64_t id, const workers::item& call,
     return out_.send(reply_item(id, call_error::unavailable, "this connection has too many open requests"));
   const auto within = workers::fields{call}.number_or("within");
   const auto number = channel_.published.last() + 1;
-  const auto sender = user_for_run(node_, session_.permissions().who(), call);
   open_request request{id, workers::envelope_of_call(call, {account_, channel_.replies->address,
-                                                            std::to_string(number), sender, user_text_})};
+                                                            std::to_string(number), user_text_})};
   if (const workers::fields given{call}; given.has("deadline")) {
     auto limited = with_deadline(node_, session_.snapshot(), request.message,
                                  received_at.value_or(node_.clock.date()) + given.number("deadline"),
@@ -227,9 +217,7 @@ void calling::start_request(std::int64_t id, const workers::item& call,
 }
 
 void calling::start_send(std::int64_t id, const workers::item& call) {
-  const workers::call_origin from{.account = account_,
-                                  .user = user_for_run(node_, session_.permissions().who(), call),
-                                  .user_text = user_text_};
+  const workers::call_origin from{.account = account_, .user_text = user_text_};
   auto message = workers::envelope_of_call(call, from);
   if (workers::fields{call}.has("key") && !check_actor_rights(*message) && is_known_conflict(node_, *message))
     return out_.send(workers::conflict_item(id));
@@ -287,10 +275,6 @@ std::optional<refusal> calling::publish(envelope_ptr message) {
 // `broker_session::route` would require write on the default exchange, and reject a key that is scoped to its user.
 std::optional<refusal> calling::route_to_actor(const envelope& message) {
   if (auto no = check_actor_rights(message)) return no;
-  if (const auto type = type_property_of(message);
-      (type == requests::start_type || type == requests::reset_type || type == requests::history_type) &&
-      !node_.members_support_controls())
-    return node_context::needs_upgrade("the request " + in_quotes(type));
   const auto name = message.routing_key();
   auto found = find_actor_mailbox(node_, *session_.vhost(), name);
   if (!found && !is_internal_actor(name) &&
@@ -303,7 +287,7 @@ std::optional<refusal> calling::route_to_actor(const envelope& message) {
   route.replies = {};
   route.figures = session_.snapshot().find_exchange("")->figures;
   route.queues.clear();
-  if (is_scheduled(message.properties())) return route_scheduled(node_, *session_.vhost(), route.queues);
+  if (is_scheduled(message.properties())) return route_scheduled(*session_.vhost(), route.queues);
   route.queues.push_back(std::move(found));
   return std::nullopt;
 }

@@ -37,11 +37,7 @@ bool may_send_to_actor(const gateway::client_permissions& may, node_context& nod
 }
 
 void effect_rights::enforce(workers::item& given) const {
-  auto no = check_result(workers::fields{given});
-  // The actor's leader may be another node.
-  if (!no && !node_.members_support_0_5() && workers::needs_release_0_5(given))
-    no = node_context::needs_upgrade("a delayed message or a detached child");
-  if (no) workers::refuse_result(given, no->text);
+  if (const auto no = check_result(workers::fields{given})) workers::refuse_result(given, no->text);
 }
 
 effect_rights::answer effect_rights::check_result(const workers::fields& given) const {
