@@ -239,10 +239,8 @@ void check_and_run(const management& m, const route_match& found, const call& on
     return answer(std::move(*refused));
   if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_while_fenced(m, *found.line)) return answer(std::move(*refused));
-  // A node of an older version would ignore the key, so it is checked before the request is forwarded.
   if (auto refused = sends_to_actor(*found.line) ? refusal_of_key(one) : std::nullopt)
     return answer(std::move(*refused));
-  if (auto refused = refusal_before_upgrade(*found.line, one)) return answer(std::move(*refused));
   if (origin == asked_at::another_node) return found.line->run(one, answer);
   run_in_its_place(*found.line, one, answer);
 }

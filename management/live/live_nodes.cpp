@@ -9,7 +9,7 @@
 namespace posthorn::http {
 namespace {
 
-// A survey has these, also from a node of an older release.
+// A survey has these.
 boost::json::object traffic_as_json(const node_summary& totals) {
   const auto rate = [&totals](auto... which) {
     return std::round((totals.passed[static_cast<std::size_t>(which)].rate + ...) * 10) / 10;

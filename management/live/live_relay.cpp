@@ -83,7 +83,6 @@ void live_relay::take_reply(const std::string& name, peer& from) {
     from.session.clear();
     return;
   }
-  if (told.status == 501) return fail(from, 501, who + " runs an older version");
   if (told.status != 200) return fail(from, 503, who + " responded with " + told.body);
   std::map<std::uint32_t, live_mirror*> mirrors;
   for (auto& [key, one] : from.views) mirrors.emplace(one.want.id, &one.mirror);

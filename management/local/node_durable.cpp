@@ -293,21 +293,6 @@ http::kind_description_ptr node_durable::describe_kind(std::string_view kind) co
   return descriptions_[found] = std::make_shared<const http::kind_description>(std::move(out));
 }
 
-bool node_durable::supports_keys() const {
-  const node_context* const node = node_;
-  return node != nullptr && supports_orders(*node);
-}
-
-bool node_durable::supports_0_5() const {
-  const node_context* const node = node_;
-  return node != nullptr && node->members_support_0_5();
-}
-
-bool node_durable::supports_controls() const {
-  const node_context* const node = node_;
-  return node != nullptr && node->members_support_controls();
-}
-
 std::string node_durable::wait_reason(std::string_view actor) const {
   const node_context* const node = node_;
   return node == nullptr ? std::string{} : wait_reasons{*node}.of(actor);
@@ -472,10 +457,7 @@ result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
   return answers_->add(*node, within, [node, take = std::move(take)](const envelope_ptr& message) {
     if (!message) return take(std::nullopt);
     auto reply = in_words(*node, nullptr, message);
-    // An older member does not send the header.
-    if (requests::options::of(message->properties()).is_not_found ||
-        (!node->members_support_identities() && reply.json.starts_with("\"there is no run")))
-      reply.detail = error_detail::not_found;
+    if (requests::options::of(message->properties()).is_not_found) reply.detail = error_detail::not_found;
     take(std::move(reply));
   });
 }

@@ -34,9 +34,6 @@ public:
   [[nodiscard]] std::vector<std::string> list_activities() const override;
   [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
   [[nodiscard]] http::kind_description_ptr describe_kind(std::string_view kind) const override;
-  [[nodiscard]] bool supports_keys() const override;
-  [[nodiscard]] bool supports_controls() const override;
-  [[nodiscard]] bool supports_0_5() const override;
   [[nodiscard]] std::string wait_reason(std::string_view actor) const override;
   [[nodiscard]] result<void> check_name(std::string_view actor) const override;
   [[nodiscard]] bool knows(std::string_view actor) const override;

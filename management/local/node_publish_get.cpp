@@ -144,14 +144,11 @@ void hand_over(node_context& node, const envelope_ptr& message, const std::vecto
 }
 
 // Completes the checks of a request that the routes for actors and workflows have made.
-std::optional<refusal> admit_actor_request(const node_context& node, const send_rights& rights,
-                                           envelope_ptr& message) {
+std::optional<refusal> admit_actor_request(const send_rights& rights, envelope_ptr& message) {
   if (!requests::is_run_query(text_property(message->properties(), property::type).value_or(""))) {
     if (auto no = rights.check_address(message->routing_key())) return no;
   }
-  // An older member would repeat the request without the prefix.
-  if (const auto key = requests::options::of(message->properties()).key;
-      !key.empty() && node.members_support_identities()) {
+  if (const auto key = requests::options::of(message->properties()).key; !key.empty()) {
     message = with_header(message, requests::key_header,
                           field_value::of_string(std::string{requests::private_key_prefix} + key));
   }
@@ -214,8 +211,8 @@ routed_publish route_now(broker* running, const http::publish_order& order, leas
     return {std::move(*no)};
   if (!order.is_admitted) {
     const auto rights = may.sends(node, *now);
-    if (auto no = order.is_authorized ? admit_actor_request(node, rights, message)
-                                      : rights.admit(route.guarded, message))
+    if (auto no =
+            order.is_authorized ? admit_actor_request(rights, message) : rights.admit(route.guarded, message))
       return {std::move(*no)};
   }
   node.mark_fan_out(message, route.queues.size());

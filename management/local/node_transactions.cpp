@@ -36,10 +36,7 @@ http::transaction_summary kafka_transaction_summary(const kafka::transaction_des
 
 }  // namespace
 
-bool node_transactions::is_enabled() const {
-  const auto* const running = broker_.load();
-  return running != nullptr && running->context().members_support_transactions();
-}
+bool node_transactions::is_enabled() const { return broker_.load() != nullptr; }
 
 node_transactions::summaries node_transactions::list_over_queues() const {
   const auto& node = broker_.load()->context();

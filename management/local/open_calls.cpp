@@ -43,11 +43,10 @@ private:
   std::shared_lock<std::shared_mutex> lock_;
 };
 
-// An older member would repeat the request without the prefix.
-void add_key_header(const node_context& node, std::string_view key, field_table& to) {
+void add_key_header(std::string_view key, field_table& to) {
   std::string value;
   value.reserve(requests::private_key_prefix.size() + key.size());
-  if (node.members_support_identities()) value = requests::private_key_prefix;
+  value = requests::private_key_prefix;
   to.add(std::string{requests::key_header}, field_value::of_string(std::move(value.append(key))));
 }
 
@@ -56,13 +55,13 @@ std::string correlation_of_call(std::uint64_t id, bool is_polled) {
 }
 
 // With `received`, the poll is a receipt.
-envelope_ptr make_reply_poll(const node_context& node, std::string_view actor, std::string_view key,
+envelope_ptr make_reply_poll(std::string_view actor, std::string_view key,
                              std::optional<std::string_view> received, basic_properties properties) {
   constexpr std::string_view body = "{}";
   properties.type = requests::poll_type;
   properties.content_type = "application/json";
   auto& headers = properties.headers.emplace();
-  add_key_header(node, key, headers);
+  add_key_header(key, headers);
   if (received) headers.add(std::string{requests::received_header}, field_value::of_string(*received));
   if (!received) properties.delivery_mode = std::uint8_t{2};
   std::string encoded;
@@ -119,9 +118,8 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   std::call_once(opened_, [&] { open(running); });
   auto& properties = call.message.properties;
   auto& headers = properties.headers ? *properties.headers : properties.headers.emplace();
-  if (!call.key.empty()) add_key_header(*node_, call.key, headers);
-  const bool needs_receipt =
-      call.is_key_generated && call.waits_for == call_end::reply && supports_receipts(*node_);
+  if (!call.key.empty()) add_key_header(call.key, headers);
+  const bool needs_receipt = call.is_key_generated && call.waits_for == call_end::reply;
   const auto now = node_->now();
   const auto deadline = call.waits_for == call_end::confirm ? never : now + call.within.count();
   const bool polls = needs_receipt && node_->others != nullptr;
@@ -190,7 +188,7 @@ void open_calls::send_receipts(std::int64_t due_by) {
     // A finished run sleeps at once. Waking each run again would cost more than its record, which goes with the run.
     const auto kind = node_->actors->find_kind(kind_in_name(actor));
     if (kind && kind->is_workflow && !node_->actors->find_awake(actor)) continue;
-    post_poll(make_reply_poll(*node_, actor, "receipt", keys, {}));
+    post_poll(make_reply_poll(actor, "receipt", keys, {}));
   }
 }
 
@@ -280,7 +278,7 @@ envelope_ptr open_calls::poll_for(call_id id, const open_call& call) const {
   properties.correlation_id = correlation_of_call(id, call.needs_receipt);
   // An empty receipt bypasses the mailbox.
   const auto received = call.needs_receipt ? std::optional<std::string_view>{""} : std::nullopt;
-  return make_reply_poll(*node_, call.actor, call.key, received, std::move(properties));
+  return make_reply_poll(call.actor, call.key, received, std::move(properties));
 }
 
 void open_calls::on_tick() {

@@ -195,12 +195,6 @@ public:
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
   // Returns nullopt if this program has no such kind.
   [[nodiscard]] virtual kind_description_ptr describe_kind(std::string_view kind) const = 0;
-  // Returns false while a member of the cluster is too old for idempotency keys.
-  [[nodiscard]] virtual bool supports_keys() const = 0;
-  // The same for updates, resets and the other controls of workflows.
-  [[nodiscard]] virtual bool supports_controls() const = 0;
-  // Returns false while a member of the cluster runs an earlier version.
-  [[nodiscard]] virtual bool supports_0_5() const = 0;
   // Returns why a call of this actor waits, or an empty string if no reason is known. Any thread may call it.
   [[nodiscard]] virtual std::string wait_reason(std::string_view /*actor*/) const { return {}; }
   // Fails with `refused` if no actor can have this name.

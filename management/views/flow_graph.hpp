@@ -104,7 +104,7 @@ inline constexpr std::size_t flow_worst_max = 5;     // this many of the largest
 inline constexpr std::uint64_t flow_backlog_min = 10;
 
 // With `has_all_roles`, each topic absorbs its exchange and its partitions. Otherwise the roles after
-// `consumer` are left out, because older nodes and clients do not know them.
+// `consumer` are left out, as for a request without `?roles=all`.
 [[nodiscard]] flow_graph with_roles(const flow_graph& sampled, bool has_all_roles);
 [[nodiscard]] flow_outline outline_of(const flow_graph& graph, const flow_filter& filter);
 [[nodiscard]] flow_plan plan_of(const std::vector<flow_outline>& outlines, flow_filter filter);

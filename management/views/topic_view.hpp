@@ -32,9 +32,9 @@ struct probe_result {
   // Only `probe_kind::status` fills these.
   std::string problem{};
   std::map<std::string, std::uint64_t> reader_lags{};  // By consumer id, in decimal.
-  // The offset of `probe_kind::age_at_offset`, corrected for lost records. An older node leaves it at -1.
+  // The offset of `probe_kind::age_at_offset`, corrected for lost records. It is -1 if unknown.
   std::int64_t offset = -1;
-  std::int64_t stable = -1;  // The last stable offset. An older node leaves it at -1.
+  std::int64_t stable = -1;  // The last stable offset. It is -1 if unknown.
 
   [[nodiscard]] bool is_known() const noexcept { return end >= 0; }
 };

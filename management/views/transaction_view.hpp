@@ -36,7 +36,7 @@ public:
 
   virtual ~transaction_view() = default;
 
-  // Returns false while the node starts, or a member is too old for transactions.
+  // Returns false while the node starts.
   [[nodiscard]] virtual bool is_enabled() const = 0;
 
   // These two only know the journals of this node. A transaction may have several summaries.

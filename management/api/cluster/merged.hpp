@@ -2,7 +2,7 @@
 // one. Without `node`, a request is about the node that receives it.
 //
 // Threads   called on the HTTP server's threads; the response may come on any thread.
-// Errors    a node that is down, or runs an older release, is left out and named in a Warning header.
+// Errors    a node that is down is left out and named in a Warning header.
 #pragma once
 
 #include "management/api/core/call.hpp"

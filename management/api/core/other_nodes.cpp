@@ -1,6 +1,5 @@
 #include "management/api/core/other_nodes.hpp"
 
-#include "access/directory_admin.hpp"
 #include "base/readable_text.hpp"
 #include "durable/live/token_gate.hpp"
 #include "management/api/core/json_answer.hpp"
@@ -11,45 +10,14 @@
 #include <utility>
 
 namespace posthorn::http {
-namespace {
 
-// Only a node that ignores the forwarded identity asks for a password.
-result<response> explained_for_external_user(result<response> told) {
-  const auto is_challenge = [](const auto& header) { return header.first == "WWW-Authenticate"; };
-  if (!told || std::none_of(told->headers.begin(), told->headers.end(), is_challenge)) return told;
-  return overloaded(
-      "a node that must handle this request runs a version without OAuth 2 and LDAP logins: upgrade it, or "
-      "log in as a local user");
-}
-
-}  // namespace
-
-// A node of an older version does not know the data directory's administrator, and answers 401 without doing
-// anything. It is then asked again in the name of a user who is an administrator.
 void pass_call(const call& asked, node_number to, const request& what, std::chrono::milliseconds within,
                std::function<void(result<response>)> answer) {
   auto& cluster = *asked.node.cluster;
   passed_call passed{asked.account(), what};
   if (asked.holder) return cluster.pass(to, {{}, what, asked.holder->text}, within, std::move(answer));
-  if (!uses_registry(asked.external.get())) {
-    passed.encoded_identity = encode_identity(*asked.external);
-    return cluster.pass(to, std::move(passed), within, [answer = std::move(answer)](result<response> told) {
-      answer(explained_for_external_user(std::move(told)));
-    });
-  }
-  std::string substitute;
-  if (passed.user == directory_admin_name) {
-    asked.access->users().for_each_user([&](const user& each) {
-      if (each.may_administer() && (substitute.empty() || each.name == "guest")) substitute = each.name;
-    });
-  }
-  if (substitute.empty()) return cluster.pass(to, std::move(passed), within, std::move(answer));
-  cluster.pass(to, std::move(passed), within,
-               [&cluster, to, within, again = passed_call{substitute, what}, later = asked.later,
-                answer = std::move(answer)](result<response> told) {
-                 if (!told || told->status != 401) return answer(std::move(told));
-                 (*later)([&cluster, to, within, again, answer] { cluster.pass(to, again, within, answer); });
-               });
+  if (!uses_registry(asked.external.get())) passed.encoded_identity = encode_identity(*asked.external);
+  cluster.pass(to, std::move(passed), within, std::move(answer));
 }
 
 void run_on_each(std::vector<member_summary> nodes, handler local, const call& asked, const request& whole,

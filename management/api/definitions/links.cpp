@@ -47,10 +47,7 @@ response no_such_link(const call& asked) {
                " in the virtual host " + in_quotes(asked["vhost"]));
 }
 
-// A node of a release without links responds with 501.
-bool has_no_links(const part_of_answer& node) {
-  return node.told && (node.told->status == 404 || node.told->status == 501);
-}
+bool has_no_links(const part_of_answer& node) { return node.told && node.told->status == 404; }
 
 link_end_report planned_link_end(const shovel_end& end) {
   const auto& uri = end.uris.front();

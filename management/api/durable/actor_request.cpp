@@ -5,7 +5,6 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/kinds/workflow_kinds.hpp"
 #include "durable/live/token_gate.hpp"
 #include "net/http/structured_string.hpp"
 
@@ -30,10 +29,7 @@ std::optional<response> refusal_of_key(const call& asked) {
     return error_response(400, "the header Idempotency-Key must have 1 to " +
                                    std::to_string(requests::key_size_max) + " bytes");
   }
-  if (asked.node.durable == nullptr || asked.node.durable->supports_keys()) return std::nullopt;
-  return error_response(503,
-                        "the header Idempotency-Key requires that all members of the cluster run this "
-                        "version of Posthorn: upgrade the others");
+  return std::nullopt;
 }
 
 response no_such_kind(const call& asked, const std::string& kind) {
@@ -100,20 +96,16 @@ void actor_request::set_key(const std::string& key) {
   set_header(requests::key_header, field_value::of_string(digest_of_key(key)));
 }
 
-// Version 0.4 keeps the quotes. So they stay while a member runs it, and its records remain valid.
+// Version 0.4 has recorded a quoted key with its quotes, and such a record remains valid.
 std::string actor_request::digest_of_key(std::string_view key) {
   auto as_given = requests::scoped_digest(account_, key);
   const auto bare = structured_string_in(key);
-  if (!bare || bare->empty() || !actors_->supports_0_5()) return as_given;
+  if (!bare || bare->empty()) return as_given;
   set_header(requests::former_key_header, field_value::of_string(std::move(as_given)));
   return requests::scoped_digest(account_, *bare);
 }
 
 void actor_request::require_reply() { set_header(requests::reply_always_header, field_value::of_bool(true)); }
-
-void actor_request::name_user() {
-  if (!actors_->supports_0_5()) set_header(sending_user_header, field_value::of_string(order_.user));
-}
 
 // `done` gets nullopt when the message is durable.
 void actor_request::publish(std::function<void(std::optional<response>)> done) const {

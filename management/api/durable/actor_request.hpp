@@ -15,7 +15,7 @@
 
 namespace posthorn::http {
 
-// Returns the response for an Idempotency-Key that is invalid, or that the cluster cannot honour yet.
+// Returns the response for an Idempotency-Key that is invalid.
 [[nodiscard]] std::optional<response> refusal_of_key(const call& asked);
 // Returns 404 for a kind that no node has, and 503 for one that this node should run but lacks.
 [[nodiscard]] response no_such_kind(const call& asked, const std::string& kind);
@@ -43,8 +43,6 @@ public:
   // The actor sees a hash of the key and the user's name, so that users cannot read each other's replies.
   void set_key(const std::string& key);
   void require_reply();
-  // Sets `sending_user_header` while a member of version 0.4 needs it to record the sender.
-  void name_user();
   void set_header(std::string_view name, field_value value);
   void set_deadline(std::chrono::milliseconds within) { order_.deadline = within; }
   void set_body(std::string json) { order_.body = std::move(json); }

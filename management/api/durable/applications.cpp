@@ -192,21 +192,14 @@ void call_actor(const call& asked, const responder& answer) {
   auto message = message_of_application(asked, kind);
   if (!message) return answer(error_response(message.error()));
   actor_request request{asked, actor_in_path(asked), std::move(*message), refusal_for_application};
-  if (kind.is_workflow) request.name_user();
   if (deadline) request.set_deadline(*deadline);
   if (reuse) request.set_header(requests::reuse_header, field_value::of_string(*reuse));
 
-  if (is_query || !asked.node.durable->supports_keys()) {
+  if (is_query) {
+    if (wait.count() == 0)
+      return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
     request.require_reply();  // A key implies this.
-    if (wait.count() != 0 && is_query)
-      return respond_with_reply(std::move(request), {.within = wait}, "", asked, answer);
-    if (wait.count() != 0)
-      return request.ask(
-          wait, [answer](const auto& reply) { answer(response_of_reply(reply, "")); }, answer);
-    if (is_query) return answer(error_response(400, "wait=0 is not possible: a query's reply is not kept"));
-    return answer(error_response(503,
-                                 "wait=0 requires that all members of the cluster run this version of "
-                                 "Posthorn: upgrade the others"));
+    return respond_with_reply(std::move(request), {.within = wait}, "", asked, answer);
   }
   const auto& own_key = asked.request.idempotency_key;
   const auto key = own_key ? *own_key : new_idempotency_key();
@@ -217,8 +210,6 @@ void show_actor_reply(const call& asked, const responder& answer) {
   const auto found = callable_kind(asked);
   if (const auto* const no = std::get_if<response>(&found)) return answer(*no);
   const auto url = url_of_reply(asked, asked["key"]);
-  if (!asked.node.durable->supports_keys())
-    return answer(response_of_reply(typed_json{std::string{requests::unknown_type}, "{}"}, url));
   actor_request poll{
       asked, actor_in_path(asked), {std::string{requests::poll_type}, "{}"}, refusal_for_application};
   respond_with_reply(std::move(poll), {.key = asked["key"], .within = actor_request::wait_max}, url, asked,

@@ -71,8 +71,6 @@ std::variant<actor_request, response> actor_message_of(const call& asked, given_
     return error_response(checked.error());
   if (auto no = reads ? refusal_to_see(asked, "/", *name) : std::nullopt) return *no;
   actor_request out{asked, *name, std::move(message)};
-  const auto kind = asked.node.durable->describe_kind(name->substr(0, name->find('/')));
-  if (kind && kind->is_workflow) out.name_user();
   if (const auto& key = asked.request.idempotency_key) out.set_key(*key);
   return out;
 }

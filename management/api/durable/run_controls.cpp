@@ -94,7 +94,6 @@ void start_workflow_run(const call& asked, const responder& answer) {
   const auto fields = start_in_body(asked, *kind);
   if (!fields) return answer(error_response(fields.error()));
   auto request = request_to_run(asked, requests::start_type, *fields);
-  request.name_user();
   if (const auto& key = asked.request.idempotency_key) request.set_key(*key);
   const auto* const signal = fields->if_contains("signal");
   respond_with_reply_of_run(request, signal != nullptr && kind->is_update(text_at(*signal, "type")), answer);
@@ -123,7 +122,6 @@ void update_workflow_run(const call& asked, const responder& answer) {
     return answer(error_response(fits.error()));
   actor_request request{asked, run, std::move(message)};
   request.require_reply();
-  request.name_user();
   if (const auto& key = asked.request.idempotency_key) request.set_key(*key);
   respond_with_reply_of_run(request, /*is_update=*/true, answer);
 }

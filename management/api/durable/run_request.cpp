@@ -15,19 +15,6 @@
 namespace posthorn::http {
 namespace {
 
-bool is_control_of_run(const route& line, const call& asked) {
-  if (constexpr std::string_view of_run = "/api/workflows/{kind}/{id}/"; line.pattern.starts_with(of_run)) {
-    const auto verb = line.pattern.substr(of_run.size());
-    return verb == "start" || verb == "update" || verb == "reset" || verb == "export";
-  }
-  if (line.who != who_may::applications || asked.find("message") == nullptr) return false;
-  if (asked["message"] == requests::start_type ||
-      given_values::in_query(asked.request).find("reuse") != nullptr)
-    return true;
-  const auto kind = asked.node.durable->describe_kind(asked["kind"]);
-  return kind && kind->is_update(asked["message"]);
-}
-
 result<boost::json::object> signal_of_start(const call& asked, const kind_description& kind,
                                             const boost::json::value& given) {
   const auto* const fields = given.if_object();
@@ -74,15 +61,6 @@ std::optional<response> failure_of_run(const std::optional<typed_json>& reply) {
   if (!reply) return error_response(504, "the run did not reply in time; the request may still take effect");
   if (reply->type != "posthorn.error") return std::nullopt;
   return response_of_error(reply->detail == error_detail::not_found ? 404 : 409, *reply);
-}
-
-std::optional<response> refusal_before_upgrade(const route& line, const call& asked) {
-  if (line.where != answered::actor_leader || asked.node.durable == nullptr ||
-      asked.node.durable->supports_controls() || !is_control_of_run(line, asked))
-    return std::nullopt;
-  return error_response(503,
-                        "this request to a workflow requires that all members of the cluster run this "
-                        "version of Posthorn: upgrade the others");
 }
 
 result<void> check_reuse(std::string_view policy) {

@@ -18,8 +18,6 @@ namespace posthorn::http {
 [[nodiscard]] std::optional<response> refusal_of_workflow(const call& asked);
 // The same, and checks the user's permission.
 [[nodiscard]] std::optional<response> refusal_to_change_run(const call& asked);
-// Returns the response if a member of the cluster is too old for this request.
-[[nodiscard]] std::optional<response> refusal_before_upgrade(const route& line, const call& asked);
 
 [[nodiscard]] actor_request request_to_run(const call& asked, std::string_view type,
                                            const boost::json::object& fields);

@@ -130,7 +130,7 @@ void answer_with_service_parts(const call& asked, const responder& answer,
     std::vector<std::string> missing;
     for (const auto& [from, told] : parts) {
       const auto node = "the node " + in_quotes(from.name);
-      // A member that lacks the route has no workers.
+      // A member without durable actors responds with 404.
       if (!told || (told->status != 200 && told->status != 404)) {
         missing.push_back(told ? node + " says " + told->body : told.error().text);
         all.gap = node + " does not answer";
@@ -138,7 +138,7 @@ void answer_with_service_parts(const call& asked, const responder& answer,
       }
       const auto page = parse_json(told->body).value;
       add_service_part(all, page);
-      if (!part(page, "program_kinds").is_array()) all.gap = node + " is starting, or runs an older version";
+      if (!part(page, "program_kinds").is_array()) all.gap = node + " is starting";
     }
     all.has_silent_node = !missing.empty();
     auto out = make(all);

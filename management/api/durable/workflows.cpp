@@ -70,7 +70,7 @@ response page_of_runs(const actors_at_leaders& actors, actor_selection which, co
     const bool is_problem = state == requests::compensation_failed;
     which.index = is_problem ? requests::run_problem_index : requests::run_state_index;
     const auto names = actors.select(which);
-    // An older member lacks this index. Its runs are also in the other one.
+    // A sweep may still be building this index for an older store. Its runs are also in the other one.
     if (!names && is_problem && only_state.empty()) continue;
     if (!names) return failure_at_leaders(names.error());
     for (const auto& name : *names) states[name] = state;
@@ -135,7 +135,6 @@ void signal_workflow_run(const call& asked, const responder& answer) {
   if (const auto fits = asked.node.durable->check_message(run, message); !fits)
     return answer(error_response(fits.error()));
   actor_request signal{asked, run, std::move(message)};
-  signal.name_user();
   const auto& key = asked.request.idempotency_key;
   if (key) signal.set_key(*key);
   const auto take = [signal, run, has_key = key.has_value(), later = asked.later,

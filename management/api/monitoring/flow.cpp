@@ -176,6 +176,7 @@ response flow_step(flow_sample* sample, bool is_outline, const std::string& body
   const auto plan = flow_plan_in(*given);
   const auto graph = with_roles(sample->graph, plan.has_all_roles);
   auto made = is_outline ? flow_json(outline_of(graph, plan.filter)) : flow_json(grouped(graph, plan));
+  // A node of 0.5.0 drops a part without this field.
   made["roles"] = flow_role_names.size();
   made["starting"] = sample->is_starting;
   made["incomplete"] = sample->is_incomplete;
@@ -225,11 +226,7 @@ struct flow_survey {
           continue;
         }
       }
-      const bool is_old = told && (told->status == 404 || told->status == 501);
-      notes.push_back("node " + in_quotes(from.name) +
-                      (is_old            ? " runs a version without the flow map"
-                       : from.is_running ? " does not respond"
-                                         : " is down") +
+      notes.push_back("node " + in_quotes(from.name) + (from.is_running ? " does not respond" : " is down") +
                       ": its queues, actors and clients are missing");
     }
     return out;
@@ -263,12 +260,7 @@ struct flow_survey {
         notes.push_back("node " + in_quotes(nodes[graphs.size()].name) + " has traffic on more than " +
                         std::to_string(flow_meter::edges_max) + " edges: some rates are too low");
       }
-      // An older node ignores a filter for a role that it lacks.
-      const bool lacks_role = plan.filter.role > flow_role::consumer && number_at(body, "roles") == 0;
-      if (lacks_role)
-        notes.push_back("node " + in_quotes(nodes[graphs.size()].name) +
-                        " runs a version whose map has no topics, consumer groups or workers");
-      graphs.push_back(lacks_role ? flow_graph{} : flow_graph_in(body));
+      graphs.push_back(flow_graph_in(body));
     }
     auto map = flow_json(merged(graphs, plan));
     map["starting"] = is_starting;

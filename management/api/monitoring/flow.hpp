@@ -2,7 +2,7 @@
 //
 // The node that is asked calls the others twice, with `?step=outline` and `?step=group`, and the plan as the body.
 //
-// Errors    a node that is down or too old is left out, and named in `notes` and in a Warning header.
+// Errors    a node that is down is left out, and named in `notes` and in a Warning header.
 #pragma once
 
 #include "management/api/core/call.hpp"

@@ -110,9 +110,8 @@ response joined_history(const history_query& query, const std::optional<std::set
     const auto* const all = body.if_array();
     if (all == nullptr || all->size() != names.size()) {
       if (homes && !homes->contains(part.from.number)) continue;
-      warnings.push_back(
-          "What node " + in_quotes(part.from.name) + " has recorded is missing: it " +
-          (!part.told ? "is down or does not respond." : "is starting, or runs an older version."));
+      warnings.push_back("What node " + in_quotes(part.from.name) + " has recorded is missing: it " +
+                         (!part.told ? "is down or does not respond." : "is starting."));
       continue;
     }
     for (std::size_t index = 0; index < names.size(); ++index) {
