@@ -1,11 +1,9 @@
 #include "node/first_definitions.hpp"
 
 #include "access/directory_admin.hpp"
-#include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "base/answer_field.hpp"
 #include "broker/catalog/pending_definitions.hpp"
-#include "cluster/schema/protocol_level.hpp"
 #include "management/api/definitions/definitions_import.hpp"
 #include "node/first_start.hpp"
 #include "node/private_file.hpp"
@@ -16,7 +14,6 @@
 #include <optional>
 #include <string>
 #include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -74,21 +71,6 @@ result<std::vector<std::filesystem::path>> files_of_definitions(const std::files
   return out;
 }
 
-bool defines_links(std::string_view file) {
-  const auto all = definitions_of(file);
-  const auto is_link = [](const auto& one) { return is_link_component(one.at("component").as_string()); };
-  const auto federates = [](const auto& one) { return has_active_federation(one.value); };
-  return all && (std::any_of(all->parameters.begin(), all->parameters.end(), is_link) ||
-                 std::any_of(all->policies.begin(), all->policies.end(), federates));
-}
-
-// A new cluster enables links only after it has waited for its listed nodes. An earlier import would leave them inactive.
-void await_link_support(const std::function<bool()>& supports_links) {
-  const auto deadline = std::chrono::steady_clock::now() + 2 * cluster::listed_nodes_wait_max;
-  while (!supports_links() && std::chrono::steady_clock::now() < deadline)
-    std::this_thread::sleep_for(std::chrono::milliseconds{20});
-}
-
 void log_inactive_links(const access_registry& access, node_log& log) {
   for (const auto& vhost : access.vhosts()) {
     for (const auto& link : inactive_links_of(*vhost))
@@ -119,8 +101,7 @@ result<first_definitions> first_definitions::prepare(const settings& chosen, boo
   return first_definitions{chosen, std::move(mark), is_first};
 }
 
-result<void> first_definitions::load(http::administration& node, node_log& log, bool is_member,
-                                     const std::function<bool()>& supports_links) const {
+result<void> first_definitions::load(http::administration& node, node_log& log, bool is_member) const {
   const auto& given = settings_.access_definitions;
   // Another member may finish the import at any time, and its clients may then change the definitions.
   const auto is_first = [&] { return (is_first_ && !is_member) || are_pending(*node.access()); };
@@ -134,8 +115,6 @@ result<void> first_definitions::load(http::administration& node, node_log& log, 
   for (const auto& file : *files) {
     const auto octets = whole_input(file.string());
     if (!octets) return refused("access.definitions: " + octets.error().text);
-    if ((is_first_ || is_first()) && !supports_links() && defines_links(*octets))
-      await_link_support(supports_links);
     is_skipped = !is_due();
     if (is_skipped) break;
     const auto taken = answer_of<import_report>([&](auto answer) {

@@ -13,7 +13,6 @@
 #include "node/config/settings.hpp"
 
 #include <filesystem>
-#include <functional>
 
 namespace posthorn {
 
@@ -28,8 +27,7 @@ public:
   [[nodiscard]] bool may_bring_users() const noexcept { return is_first_; }
   // Once the store is open, and before there are clients. What was left out is in the log; an error is a file that cannot be
   // read, or is of no use as a whole.
-  [[nodiscard]] result<void> load(http::administration& node, node_log& log, bool is_member,
-                                  const std::function<bool()>& supports_links) const;
+  [[nodiscard]] result<void> load(http::administration& node, node_log& log, bool is_member) const;
 
 private:
   first_definitions(const settings& chosen, std::filesystem::path mark, bool is_first)

@@ -301,8 +301,7 @@ private:
     if (membership_.is_removed()) return exit_code::ok;
     node_administration loading;
     loading.attach(*broker_);
-    const auto supports_links = [this] { return broker_->context().members_support_links(); };
-    if (const auto taken = first->load(loading, log_, membership_.part() != nullptr, supports_links); !taken)
+    if (const auto taken = first->load(loading, log_, membership_.part() != nullptr); !taken)
       return fail(exit_code::bad_config, taken.error().text);
     return exit_code::ok;
   }

@@ -91,8 +91,7 @@ private:
 
   later_reply ask(std::chrono::milliseconds limit, bool by_key) {
     const auto make = [&](std::string_view reply_to, std::string_view correlation) {
-      const auto request =
-          workers::envelope_of_call(call_, {account_, reply_to, correlation, {}, user_text_});
+      const auto request = workers::envelope_of_call(call_, {account_, reply_to, correlation, user_text_});
       return by_key ? workers::poll_for_reply(*request) : limited(request).value();
     };
     return via_.calls.ask_envelope(fields{call_}.text("to"), make, limit).share();
