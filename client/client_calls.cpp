@@ -150,15 +150,6 @@ void client_calls::send(call_map::iterator call, clock::time_point now) {
   auto& open = call->second;
   auto& asked = open.asked;
   const fields given{asked.message};
-  const bool needs_controls = given.text("do") == "control" ||
-                              given.text_or("type") == requests::start_type ||
-                              given.text_or("type") == requests::reset_type;
-  const bool needs_live = is_long_poll(asked.message) || given.text_or("op") == "tokens.create";
-  if ((needs_controls && !has_controls_) || (asked.deadline && !has_deadlines_) ||
-      (given.has("delay") && !has_delays_) || (needs_live && !has_live_)) {
-    const auto why = refused("the node is too old for this call: upgrade posthornd");
-    return finish(call, open.was_repeated ? failure_of_repetition(why) : why);
-  }
   // The node closes a connection whose frame exceeds 256 KiB. The rest is for the head of the call.
   constexpr std::size_t holder_size_max = std::size_t{252} << 10;
   if (has_call_token_ && open.size > holder_size_max) {
@@ -185,10 +176,6 @@ void client_calls::on_welcome(const fields& welcome, std::function<void(const it
                               clock::time_point now) {
   if (closed_by_) return;
   on_account(welcome.text_or("account"));
-  has_controls_ = has_feature(welcome, "workflow-controls");
-  has_deadlines_ = has_feature(welcome, "deadlines");
-  has_delays_ = has_feature(welcome, release_0_5_feature);
-  has_live_ = has_feature(welcome, "live");
   output_ = std::move(output);
   sweep(now);
   outage_.clear();

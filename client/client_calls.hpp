@@ -98,7 +98,6 @@ private:
   std::vector<ended_call> ended_;
   clock::time_point sweep_at_ = clock::time_point::max();
   std::function<void(const item&)> output_;  // null without a connection
-  bool has_controls_ = false, has_deadlines_ = false, has_delays_ = false, has_live_ = false;
   bool has_call_token_ = false;
   std::string account_;  // of the last `welcome` that had one
   std::string outage_ = "no node has answered yet";

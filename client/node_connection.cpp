@@ -84,12 +84,4 @@ result<void> node_connection::check_silence(clock::time_point now) const {
   return error{errc::unreachable, "the node was silent for " + std::to_string(silence_max_.count()) + " ms"};
 }
 
-bool has_feature(const fields& welcome, std::string_view name) {
-  const auto* const all = welcome.raw().if_contains("features");
-  const auto is_wanted = [name](const boost::json::value& one) {
-    return one.is_string() && one.get_string() == name;
-  };
-  return all != nullptr && all->is_array() && std::ranges::any_of(all->get_array(), is_wanted);
-}
-
 }  // namespace posthorn::workers

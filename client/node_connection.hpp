@@ -49,6 +49,4 @@ private:
   clock::duration pause_max_{};
 };
 
-[[nodiscard]] bool has_feature(const fields& welcome, std::string_view name);
-
 }  // namespace posthorn::workers

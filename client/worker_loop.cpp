@@ -32,7 +32,7 @@ private:
   static constexpr auto check_interval = 40ms;  // of the token, and of handlers that do not end
 
   struct connection_state {
-    bool is_debugged = false, takes_warnings = false;
+    bool is_debugged = false;
     std::size_t sent_warning_count = 0;
     clock::time_point checked_at = clock::now();
     std::optional<clock::time_point> drain_ends_at{};
@@ -74,7 +74,7 @@ private:
       warn("the code of " + in_quotes(fields{one}.text("kind")) +
            " may give a wrong result: " + std::string{fields{one}.text("text")});
     }
-    if (!state_.takes_warnings) return;
+    if (!node.is_welcomed()) return;
     for (const auto& one : program_.warnings->take_after(state_.sent_warning_count)) node.outbox->add(one);
   }
 
@@ -126,8 +126,6 @@ private:
   void on_welcome(node_connection& node, const fields& welcome) {
     accept_welcome(node, welcome);
     state_.is_debugged = welcome.flag("debug");
-    node.outbox->is_for_0_4 = !has_feature(welcome, release_0_5_feature);
-    state_.takes_warnings = has_feature(welcome, "warnings");
     threads_.set_start_deadline(node.deadline());
     log("serving " + program_.title + " at " + node.origin);
   }

@@ -6,7 +6,6 @@
 
 #include "durable/workers/protocol/frame.hpp"
 
-#include <atomic>
 #include <mutex>
 
 namespace posthorn::workers {
@@ -26,8 +25,6 @@ public:
   [[nodiscard]] int wake_descriptor() const noexcept { return wake_; }
   // If the caller `returns_soon`, only `flush` wakes it, so that many results share a frame.
   [[nodiscard]] std::vector<std::string> take(bool returns_soon);
-
-  std::atomic<bool> is_for_0_4{false};  // The node of this connection runs that version.
 
 private:
   const int wake_;

@@ -5,6 +5,8 @@
 
 #include <openssl/rand.h>
 
+#include <algorithm>
+
 namespace posthorn::workers {
 
 namespace {
@@ -14,6 +16,15 @@ std::array<unsigned char, Size> websocket_nonce() {
   std::array<unsigned char, Size> out{};
   expects(RAND_bytes(out.data(), Size) == 1, "the system has random bytes");
   return out;
+}
+
+bool is_from_supported_node(const fields& welcome) {
+  const auto* const features = welcome.raw().if_contains("features");
+  const auto is_required = [](const boost::json::value& one) {
+    return one.is_string() && one.get_string() == release_0_5_feature;
+  };
+  return features != nullptr && features->is_array() &&
+         std::ranges::any_of(features->get_array(), is_required);
 }
 
 }  // namespace
@@ -76,10 +87,13 @@ result<std::vector<item>> worker_socket::take_items() {
     if (*size == 0) break;
     at += *size;
     for (auto& one : reader_.take()) {
-      if (const fields head{one}; head.text("t") == "error") {
+      const fields head{one};
+      if (head.text("t") == "error") {
         is_login_refused_ = head.text("text").starts_with("the login was refused");
         return error{head.flag("retry") ? errc::unreachable : errc::refused, one_line(head.text("text"))};
       }
+      if (head.text("t") == "welcome" && !is_from_supported_node(head))
+        return refused("the node is older than 0.5.0: upgrade posthornd");
       out.push_back(std::move(one));
     }
   }

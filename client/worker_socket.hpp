@@ -1,7 +1,8 @@
 // The WebSocket of a C++ worker. It carries the frames of docs/internals/worker-protocol.md.
 //
 // Threads   belongs to one thread. Only `open` and `close` block.
-// Errors    `refused` if the node has said that the same `hello` would fail again; otherwise `unreachable`.
+// Errors    `refused` if the node has said that the same `hello` would fail again, or is older than 0.5.0;
+//           otherwise `unreachable`.
 #pragma once
 
 #include "client/worker_login.hpp"

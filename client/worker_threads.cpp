@@ -19,15 +19,12 @@ public:
   [[nodiscard]] std::chrono::milliseconds age() const override {
     return std::chrono::duration_cast<std::chrono::milliseconds>(clock::now() - arrived_at_);
   }
-  [[nodiscard]] bool is_from_0_4() const override { return outbox_->is_for_0_4; }
   [[nodiscard]] std::stop_token abort_token() const override { return abort_.get_token(); }
 
   void send(item out, bool is_last) override {
     const std::lock_guard guard{send_mutex_};
     if (has_ended_ || (is_hung_ && !is_last)) return;
     if (is_hung_) out = {boost::json::object{{"t", "end"}}};
-    if (outbox_->is_for_0_4 && needs_release_0_5(out))
-      refuse_result(out, "the node is too old for a delayed message or a detached child: upgrade posthornd");
     out.head["grant"] = grant;
     if (is_last) out.head["end"] = true;
     outbox_->add(out);

@@ -13,8 +13,8 @@ namespace {
 struct a_caller {
   explicit a_caller(const client_settings& settings = {}) : calls{settings, "me"} { connect(); }
 
-  void connect(const boost::json::array& features = {"workflow-controls", "deadlines", "live"}) {
-    item welcome{{{"features", features}}};
+  void connect() {
+    item welcome{};
     if (!account.empty()) welcome.head["account"] = account;
     calls.on_welcome(
         fields{welcome}, [this](const item& call) { sent.push_back(call.head); }, now);
@@ -193,14 +193,6 @@ TEST_CASE("only watches and reads are repeated as another user", "[client_calls]
   reconnect_as("bob");
   caller.reply(5);
   CHECK(caller.outcome().has_value());
-}
-
-TEST_CASE("a call is not sent to a node that would ignore its deadline", "[client_calls]") {
-  a_caller caller;
-  caller.connect({});
-  caller.request({.deadline = 1s});
-  CHECK(caller.failure().code == errc::refused);
-  CHECK(caller.sent.empty());
 }
 
 TEST_CASE("a malformed reply leaves its call open", "[client_calls]") {

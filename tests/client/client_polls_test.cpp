@@ -14,8 +14,8 @@ namespace {
 struct a_poller {
   a_poller() { connect(); }
 
-  void connect(const boost::json::array& features = {"live"}) {
-    const item welcome{{{"features", features}}};
+  void connect() {
+    const item welcome{};
     calls.on_welcome(
         fields{welcome}, [this](const item& call) { sent.push_back(call.head); }, now);
   }
@@ -72,14 +72,6 @@ TEST_CASE("a poll is repeated after a reconnect, unless it was cancelled", "[cli
   REQUIRE(poller.sent.size() == 5);
   CHECK(poller.sent.back() == poller.sent.front());
   CHECK(poller.calls.take_ended().empty());
-}
-
-TEST_CASE("a poll fails at a node that is too old", "[client_calls]") {
-  a_poller poller;
-  poller.connect({"workflow-controls"});
-  poller.add("watch");
-  CHECK(poller.sent.empty());
-  CHECK(poller.calls.take_ended().at(0).outcome.error().text.ends_with("upgrade posthornd"));
 }
 
 }  // namespace client_polls_test
