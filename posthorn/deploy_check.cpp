@@ -331,7 +331,7 @@ result<void> check_stored_states(const checked_node& node, export_checker& check
   if (probe->status == 400) return checker.add_states(stored_states{node});
   const auto answer = node.body_of(probe);
   if (!answer && answer.error().code != errc::refused) return answer.error();
-  checker.leave_out("the states were not checked, which needs a node of release 0.5 and the tag management" +
+  checker.leave_out("the states were not checked, which needs the tag management" +
                     (answer ? "" : ": " + answer.error().text));
   return {};
 }

@@ -17,7 +17,7 @@ public:
   explicit activity_names(const command_context& context) : context_{context} {}
 
   // Returns "activity card (shard 7)" for card/3579139413 or its path, and any other name unchanged. The name
-  // also stays if the node is of an older release, or the user may not list activities.
+  // also stays if the user may not list activities.
   [[nodiscard]] std::string label(const std::string& name_or_path) {
     constexpr std::string_view tree = "/actors/";
     const auto name = name_or_path.substr(name_or_path.starts_with(tree) ? tree.size() : 0);

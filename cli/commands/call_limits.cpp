@@ -139,7 +139,6 @@ exit_code run_call_limits_set(const command_context& c, const call_limit_options
   body["per_key"] = json_of_bound_options(o.per_key);
   if (const auto lease = duration_from(o.lease)) body["lease"] = lease->count();
   body["if_missing"] = o.if_missing;
-  // A node of 0.4 rejects the field.
   if (o.all_kinds) body["all_kinds"] = true;
   return order(c, "PUT", path_of_call_limit(o), body,
                "the call limit " + o.name + (o.if_missing ? " exists" : " is set"));

@@ -67,8 +67,6 @@ exit_code send_definitions(const command_context& context, const std::string& fi
     if (!done->body.empty()) context.out << done->body << '\n';
     return exit_code::ok;
   }
-  // Older nodes send no report, but headers.
-  if (!done->warnings.empty()) context.err << "posthorn: warning: " << printable(done->warnings) << '\n';
   const auto report = parse_json(done->body).value;
   if (const auto* const objects = part(report, "objects").if_array()) show_outcomes(context, *objects);
   const auto& left_out = part(report, "left_out");

@@ -110,7 +110,7 @@ exit_code status(const command_context& context, bool is_compat_command) {
   }
   const auto overview = http_get_json(context.access, "/api/overview");
   if (!overview) return context.fail(overview.error());
-  // A node of an earlier release has no such list.
+  // The status is of use without this list, which the node may deny to the user.
   const auto listed = http_get_list(context.access, "/api/problems");
   const auto problems = listed ? *listed : json::array{};
   if (context.is_json) {

@@ -31,8 +31,7 @@ exit_code run_types(const command_context& c, const types_options& o) {
       return c.fail(
           refused("the node describes no kind " + in_quotes(name) + ": leave it out to see all kinds"));
   }
-  if (cluster.kinds.empty())
-    return c.fail(refused("the node describes no kinds: start a service first, or upgrade the node"));
+  if (cluster.kinds.empty()) return c.fail(refused("the node describes no kinds: start a service first"));
   c.out << (o.is_python ? stubs::python_of(cluster) : stubs::typescript_of(cluster));
   return exit_code::ok;
 }

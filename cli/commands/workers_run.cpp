@@ -137,7 +137,7 @@ private:
   boost::asio::signal_set signals_{io_, SIGINT, SIGTERM};
   std::string received_;
   result<void> outcome_ =
-      error{errc::unreachable, "the node accepts no program: it is starting, is stopped, or is too old"};
+      error{errc::unreachable, "the node accepts no program: it is starting, or is stopped"};
 };
 
 exit_code run_worker_program(const command_context& c, const process_setting& process) {

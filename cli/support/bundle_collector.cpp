@@ -50,7 +50,7 @@ std::vector<bundle_part> bundle_parts_of_cluster() {
           {"encryption.json", "/api/keys"}};
 }
 
-// The node that gets the requests needs no route that earlier releases lack.
+// The node that gets the requests answers for itself, and forwards those for the other nodes.
 std::vector<bundle_part> bundle_parts_of_node(const std::string& name, bool is_contacted) {
   const auto node = percent_encoded(name);
   const auto on_node = is_contacted ? std::string{} : "&node=" + node;
