@@ -10,7 +10,7 @@ namespace posthorn {
 
 struct node_context;
 
-// Names the sender of a message to a run. The node only reads it, in stored messages that lack a calling user.
+// Names the sender of a message to a run, if the message has neither a calling user nor the property `user_id`.
 inline constexpr std::string_view sending_user_header = "x-sending-user";
 
 // Returns nullopt if this program lacks the kind. Each thread caches all other answers, so it rarely takes a lock.
