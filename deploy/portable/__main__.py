@@ -18,7 +18,6 @@ def make_packages(installed: Path, version: str, output: Path, scratch: Path) ->
     npm_packages.pack_sdk(scratch / "npm", output)
     npm_packages.pack_server(server, scratch / "npm-server", output)
     wheels.pack_sdk(scratch / "wheel", output)
-    wheels.pack_compatibility(scratch / "wheel-compatibility", output)
     wheels.pack_server(server, scratch / "wheel-server", output)
 
 

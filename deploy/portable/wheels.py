@@ -1,6 +1,6 @@
-"""Makes the wheel of the SDK, its compatibility wheel, and the platform wheel with the programs.
+"""Makes the wheel of the SDK, and the platform wheel with the programs.
 
-None depends on another, because pip would ask a registry for that name.
+Neither depends on the other, because pip would ask a registry for that name.
 """
 import shutil
 import subprocess
@@ -12,27 +12,16 @@ from . import programs
 from .build_host import GLIBC, MACHINE, TREE
 
 SDK = TREE / "sdk/python"
-SDK_NAME = "posthorn-sdk"
 
 
 def write_fields(file: Path, fields: dict[str, str]) -> None:
     file.write_text("".join(f"{name}: {value}\n" for name, value in fields.items()), "utf-8")
 
 
-def pack_sdk(scratch: Path, output: Path, name: str = SDK_NAME) -> None:
+def pack_sdk(scratch: Path, output: Path) -> None:
     # setuptools writes beside the sources, so it gets a copy.
     shutil.copytree(SDK, scratch, ignore=shutil.ignore_patterns(".*", "build", "*.egg-info"))
-    project = scratch / "pyproject.toml"
-    project.write_text(project.read_text("utf-8").replace(f'name = "{SDK_NAME}"', f'name = "{name}"'), "utf-8")
     subprocess.run([sys.executable, "-m", "build", "--wheel", "--no-isolation", "--outdir", output], cwd=scratch, check=True)
-
-
-def pack_compatibility(scratch: Path, output: Path) -> None:
-    """Packs the whole SDK under the name that it had in 0.4.0.
-
-    An empty wheel would break an upgrade: pip installs posthorn-sdk first, and then removes the same files as a part of 0.4.0.
-    """
-    pack_sdk(scratch, output, "posthorn")
 
 
 def pack_server(server: Path, scratch: Path, output: Path) -> None:

@@ -44,7 +44,7 @@ def lines_with_requests(path: str, text: str) -> list[int]:
 
 def self_test() -> int:
     wrong = {
-        "a.md": ["Run pip install posthorn.", "pip install --find-links . 'posthorn[server]'", "uv add pytest \\\n  posthorn_sdk==1",
+        "a.md": ["Run pip install posthorn.", "pip install --find-links . 'posthorn[extra]'", "uv add pytest \\\n  posthorn_sdk==1",
                  "npm i -D @posthorn/linux-x64", "npm install posthorn@1", "`npx posthorn dev`", "npx --no posthorn",
                  "npm exec -- posthorn", "uvx --from posthorn-server posthornd", "uv run --with posthorn-sdk app.py",
                  "pip install posthorn && pip install --no-index a"],
@@ -56,7 +56,7 @@ def self_test() -> int:
     }
     right = {
         "a.md": ["pip install posthorn_*.whl", "npm install ~/posthorn-1.tgz && posthorn dev", "pip uninstall posthorn",
-                 "pip install --no-index --find-links . posthorn", "uv add 'posthorn-sdk[server] @ git+file:///a'",
+                 "pip install --no-index --find-links . posthorn", "uv add 'posthorn-sdk[extra] @ git+file:///a'",
                  "uvx --from ./posthorn_server-1.whl posthorn"],
         "package.json": ['"dependencies": {"posthorn": "file:a.tgz"}, "bin": {"posthorn": "main.js"}'],
         "pyproject.toml": ['name = "posthorn-sdk"'],

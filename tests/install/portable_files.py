@@ -63,7 +63,6 @@ def main(folder):
     packages = {file.name: file.read_bytes() for file in pathlib.Path(folder).iterdir()}
     archive, compose, npm, npm_server, wheel, wheel_server = (unpack(packages, pattern) for pattern in (
         "*-linux-*.tar.gz", "*-compose.tar.gz", "posthorn-[0-9]*.tgz", "posthorn-linux-*.tgz", "posthorn_sdk-*.whl", "*-manylinux_2_*.whl"))
-    compatibility = unpack(packages, "posthorn-*.whl")
 
     def differences_from_archive(files):
         return [name for name in archive if name.startswith(("bin/", "lib/", "licenses/")) and files.get(name) != archive[name]]
@@ -72,13 +71,13 @@ def main(folder):
     require_none(missing_licences, archive, {"lib/libnew.so": b""}, {"licenses/raft.txt": b""}, {"licenses/common-licenses/LGPL-3": b""})
     for files in (npm_server, wheel_server):
         require_none(differences_from_archive, files, {"bin/posthornd": b""})
-    for files in (npm, npm_server, wheel, wheel_server, compatibility):
+    for files in (npm, npm_server, wheel, wheel_server):
         require_none(dependencies_on_our_names, files, {"METADATA": b"Requires-Dist: posthorn-sdk"},
                      {"package.json": b'{"peerDependencies": {"@posthorn/linux-x64": "*"}}'})
         require_none(install_hooks, files, {"package.json": b'{"scripts": {"postinstall": "true"}}'}, {"start.pth": b""})
     for files in (compose, npm, wheel):
         assert fnmatch.filter(files, "*LICENSE"), f"there is no licence among {list(files)}"
-    assert all(compatibility.get(name) == wheel[name] for name in wheel.keys() - {"METADATA", "RECORD"}), "the SDK's two wheels differ"
+    assert len(fnmatch.filter(packages, "*.whl")) == 2, f"only the SDK and the programs have a wheel: {list(packages)}"
 
 
 if __name__ == "__main__":

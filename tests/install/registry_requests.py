@@ -23,8 +23,8 @@ import subjects  # pylint: disable=unused-import
 from local_registry import serve_registry
 from python_package import MODULES, repack
 
-# This is 0.4.0, the last release whose Python distribution was called posthorn.
-RELEASE = "33774bc7"
+# This is 0.5.0, which has a wheel of the SDK under each of the names posthorn-sdk and posthorn.
+RELEASE = "4b591413"
 NPM_PORT, INDEX_PORT = 4873, 4874
 INDEX = f"http://127.0.0.1:{INDEX_PORT}"
 VARIABLES = {"LC_ALL": "C.UTF-8", "FOLLOW_SECONDS": "240", "TREE": str(TREE),
@@ -84,10 +84,12 @@ def serve_index(folder: Path, requests: list[str]) -> None:
 def prepare_python(user: User) -> None:
     serve_index(user.home / "index", user.requests)
     shutil.copytree(TREE / "sdk/python", user.home / "repository/sdk/python")
-    # The released wheel gets a lower version, so that pip also upgrades it to a build that is still numbered 0.4.0.
-    user.run(f"""# Builds the released wheel, and commits the SDK to a repository.
+    # The released wheels get a lower version, so that pip also upgrades them to a build that is still numbered 0.5.0.
+    user.run(f"""# Builds the released wheels, and commits the SDK to a repository.
         git config --global safe.directory "$TREE"; git -C "$TREE" archive {RELEASE}:sdk/python | tar -x
-        sed -i 's/^version = .*/version = "0.4.0.dev0"/' pyproject.toml
+        sed -i 's/^version = .*/version = "0.5.0.dev0"/' pyproject.toml
+        {sys.executable} -m build --wheel --no-isolation --outdir ~/released
+        rm -rf build src/*.egg-info; sed -i 's/^name = .*/name = "posthorn"/' pyproject.toml
         {sys.executable} -m build --wheel --no-isolation --outdir ~/released
         cd ~/repository; git init; git add .; git -c user.name=test -c user.email=test@posthorn.invalid commit -m SDK""")
 
@@ -103,15 +105,15 @@ def test_pip(user: User) -> None:
     prepare_python(user)
     user.run(f"{sys.executable} -m venv ~/env; mv ~/env ~/empty-env")
     fresh = "rm -rf ~/env; cp -a ~/empty-env ~/env; . ~/env/bin/activate"
-    released = f"{fresh}; pip install ~/released/*.whl"
-    user.run(f'# A planted fault.\n{fresh}; ! pip install "$(echo ~/released/*.whl)[server]"', asks_for="posthorn-server")
-    for arguments in ('"$(echo ~/posthorn_sdk-*.whl)[server]"', '"posthorn[server] @ file://$(echo ~/posthorn-*.whl)"'):
-        user.run(f"# Installs {arguments}\n{fresh}; pip install {arguments}; {IMPORT}")
-    for arguments in ("~/posthorn*.whl", "~/posthorn_*.whl", "--upgrade --no-index --find-links ~ 'posthorn[server]'"):
-        user.run(f"# Upgrades with {arguments}\n{released}; pip install {arguments}; pip check; {IMPORT}")
-    user.run(f"""# Changes to the new name from an environment with both names.
-        {released}; pip install ~/posthorn*.whl pytest; pytest --fixtures | grep posthorn_node
-        {commands_under('The former name')}; {IMPORT}; ! pip show posthorn""")
+    user.run(f"# A planted fault.\n{fresh}; ! pip install posthorn-server", asks_for="posthorn-server")
+    user.run(f"""# Installs only the SDK.
+        {fresh}; pip install ~/posthorn_sdk-*.whl pytest; pytest --fixtures | grep posthorn_node""")
+    user.run(f"""# Upgrades posthorn-sdk.
+        {fresh}; pip install ~/released/posthorn_sdk-*.whl; pip install ~/posthorn_*.whl; pip check; {IMPORT}""")
+    for wheels in ("posthorn-*.whl", "*.whl"):
+        user.run(f"""# Follows the changelog's upgrade step from {wheels}
+            {fresh}; pip install ~/released/{wheels}
+            pip uninstall --yes posthorn posthorn-sdk; pip install ~/posthorn_*.whl; pip check; {IMPORT}; ! pip show posthorn""")
     for install in (commands_under("Python"), commands_under("From git").splitlines()[0] + " ~/posthorn_server-*.whl"):
         user.follow_quick_start(f"# The quick start after {install}\n{fresh}; {install}; posthorn new --lang python shop; cd shop")
 
@@ -119,12 +121,12 @@ def test_pip(user: User) -> None:
 def test_uv(user: User) -> None:
     prepare_python(user)
     fresh = "uv init --bare --name shop"
-    released = f"{fresh}; uv add ~/released/*.whl"
-    user.run(f"# A planted fault.\n{fresh}; ! uv add --extra server ~/released/*.whl", asks_for="posthorn-server")
-    for wheel in ("~/posthorn_sdk-*.whl", "~/posthorn-*.whl"):
-        user.run(f"# Installs {wheel}\n{fresh}; uv add --extra server {wheel}; uv lock --upgrade; uv run {IMPORT}")
-    for upgrade in ("uv add ~/posthorn*.whl", "uv add ~/posthorn-*.whl", "uv remove posthorn; uv add ~/posthorn_*.whl"):
-        user.run(f"# Upgrades with {upgrade}\n{released}; {upgrade}; uv run {IMPORT}")
+    user.run(f"# A planted fault.\n{fresh}; ! uv add posthorn-server", asks_for="posthorn-server")
+    user.run(f"# Installs only the SDK.\n{fresh}; uv add ~/posthorn_sdk-*.whl; uv lock --upgrade; uv run {IMPORT}")
+    user.run(f"""# Upgrades posthorn-sdk.
+        {fresh}; uv add --raw ~/released/posthorn_sdk-*.whl; uv add --raw ~/posthorn_*.whl; uv run {IMPORT}""")
+    user.run(f"""# Follows the changelog's upgrade step.
+        {fresh}; uv add --raw ~/released/posthorn-*.whl; uv remove posthorn; uv add --raw ~/posthorn_*.whl; uv run {IMPORT}""")
     from_wheels = commands_under("uv")
     from_git = re.sub("uv add .*", commands_under("From git").splitlines()[1] + " ~/posthorn_server-*.whl", from_wheels)
     for source, setup in (("the wheels", from_wheels), ("git", from_git)):
@@ -135,9 +137,9 @@ def test_uv(user: User) -> None:
 def test_npm(user: User) -> None:
     user.requests = serve_registry(NPM_PORT)
     fresh = "echo {} >package.json"
-    user.run(f"""# A planted fault: the manifest of 0.4.0.
+    user.run(f"""# A planted fault: the SDK depends on its platform package.
         tar -xf ~/posthorn-[0-9]*.tgz; mkdir ~/old
-        (cd package; npm pkg set "optionalDependencies.@posthorn/linux-$(node -p process.arch)=0.4.0")
+        (cd package; npm pkg set "optionalDependencies.@posthorn/linux-$(node -p process.arch)=1.0.0")
         tar -czf ~/old/sdk.tgz package; cd ~/old; {fresh}; npm install ./sdk.tgz""", asks_for="@posthorn/linux")
     user.run("# Upgrades that project.\ncd ~/old; npm install ~/posthorn-*.tgz; npm ci; node_modules/.bin/posthorn --version")
     user.run(f"""# Installs only the SDK.

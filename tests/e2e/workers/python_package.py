@@ -56,7 +56,7 @@ def test_the_wheel_is_complete_and_has_our_version(t):
     metadata = email.message_from_string(records["METADATA"])
     [required] = metadata.get_all("Requires-Dist")
     require(required.startswith("websockets"), required)
-    equal(metadata.get_all("Provides-Extra"), ["server"])
+    equal(metadata.get_all("Provides-Extra"), None)
     require(metadata.get_payload().startswith("# posthorn"), "the README is missing")
     require("scripts]" not in records["entry_points.txt"], "a script could hide the native program")
 
