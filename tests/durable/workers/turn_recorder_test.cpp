@@ -5,6 +5,7 @@
 #include "bank.capnp.h"
 #include "base/random.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/node_context.hpp"
 #include "durable/kinds/kind_hook.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workers/protocol/turn_player.hpp"
