@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Compiles the examples of a release, unchanged, against an installed library, and runs each of them.
+"""Applies the changelog's upgrade steps to the examples of 0.5.0, compiles them against an installed library, and runs them.
 
 usage: released_examples.py COMMIT PREFIX FLAG...    the flags are those of `pkg-config --cflags --libs posthorn`
 
-The examples come from the git history. They are compiled without optimization, and share one precompiled header.
+The examples come from the git history. The command that changes them comes from CHANGELOG.md.
 """
 import base64
 import concurrent.futures
@@ -23,7 +23,14 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 DEADLINE = 120  # seconds for one program
 PYTHON_WITH_PIKA = "/usr/bin/python3"  # bootstrap.sh installs Debian's python3-pika
-PRECOMPILED = ["posthorn/amqp.hpp", "posthorn/http.hpp", "posthorn/light_client.hpp", "posthorn/node.hpp", "CLI/CLI.hpp"]
+JOBS = 2
+# Every example includes this header, so precompiling it cannot hide a missing include.
+PRECOMPILED = "posthorn/turn.hpp"
+# These mirror the changelog's steps by hand: add the header to a file that matches the pattern.
+ADDED_INCLUDES = {
+    "<posthorn/supervision.hpp>": r"(\.|->)(supervise|find_actor|offer|tree|system|broker)\(|first_free_type_id",
+    "<capnp/compat/json.h>": r"capnp::JsonCodec",
+}
 
 
 def run(*command, stdin="", timeout=DEADLINE):
@@ -38,26 +45,47 @@ def expect(pattern, output):
     assert re.search(pattern, output, re.MULTILINE), f"{pattern!r} is not in the output:\n{output[-4000:]}"
 
 
-def build(flags):
-    """Compiles each examples/*/NAME.cpp into bin/NAME, and returns the names."""
+def apply_upgrade_steps() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    commands = [block for block in re.findall(r"```sh\n(.*?)```", changelog, re.DOTALL) if "posthorn/slim/" in block]
+    assert len(commands) == 1, f"CHANGELOG.md has {len(commands)} sh blocks that change posthorn/slim/, instead of one"
+    run("sh", "-ec", "cd examples\n" + commands[0])
+    for header, pattern in ADDED_INCLUDES.items():
+        assert f"`{header}`" in changelog, f"CHANGELOG.md has no step that adds {header}"
+        for source in Path("examples").rglob("*.[ch]pp"):
+            text = source.read_text(encoding="utf-8")
+            if re.search(pattern, text):
+                source.write_text(text.replace("#include", f"#include {header}\n#include", 1), encoding="utf-8")
+
+
+def compiler_and_libraries(flags: list[str]) -> tuple[list[str], list[str]]:
     # clang++ needs half the time of g++.
     compiler = [os.environ.get("CXX") or shutil.which("clang++") or "c++", "-std=c++20", "-O0", "-w", "-pthread", "-I."]
     if "clang" in run(compiler[0], "--version"):
         compiler.append("-fpch-instantiate-templates")
     libraries = [flag for flag in flags if flag.startswith(("-l", "-L", "-Wl,"))]
-    compiler += [flag for flag in flags if flag not in libraries]
-    Path("precompiled.hpp").write_text("".join(f"#include <{name}>\n" for name in PRECOMPILED), encoding="utf-8")
+    return compiler + [flag for flag in flags if flag not in libraries], libraries
+
+
+def check_that_the_steps_are_needed(compiler: list[str]) -> None:
+    """If the unchanged examples compiled, for example against the headers of another installation, the test would prove nothing."""
+    done = subprocess.run([*compiler, "-fsyntax-only", "examples/chat/chat.cpp"], capture_output=True, text=True, check=False)
+    assert done.returncode != 0, "the chat compiles without the upgrade steps"
+    expect(r"fatal error: '?posthorn/amqp\.hpp", done.stderr)
+
+
+def build(compiler: list[str], libraries: list[str]) -> list[str]:
+    """Compiles each examples/*/NAME.cpp into bin/NAME, and returns the names."""
+    Path("precompiled.hpp").write_text(f"#include <{PRECOMPILED}>\n", encoding="utf-8")
     run(*compiler, "-x", "c++-header", "precompiled.hpp", "-o", "precompiled.hpp.gch", timeout=None)
-    for schema in Path("examples").glob("*/*.capnp"):
-        run("capnp", "compile", "-oc++", schema)
     Path("bin").mkdir()
 
-    def build_one(source):
+    def build_one(source: Path) -> str:
         run(*compiler, "-include", "precompiled.hpp", f"-I{source.parent}", source, *source.parent.glob("*.capnp.c++"),
             *libraries, "-o", f"bin/{source.stem}", timeout=None)
         return source.stem
 
-    with concurrent.futures.ThreadPoolExecutor(min(4, len(os.sched_getaffinity(0)))) as pool:
+    with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         return sorted(pool.map(build_one, Path("examples").glob("*/*.cpp")))
 
 
@@ -164,18 +192,30 @@ def run_stock() -> None:
         expect('"count":5', ask(http, "GET", "/api/actors/state?name=stock/lamp"))
 
 
-RUNS_OF_113004A = {
+def run_traffic_against_the_demo() -> None:
+    amqp, http = free_addresses(2)
+    with background("bin/node", "--data-dir", "demo", "--amqp", amqp, "--http", http) as read_from_node:
+        read_from_node("is ready")
+        with background("bin/traffic", 20, amqp) as read_from_traffic:
+            read_from_traffic("^ready$")
+            expect('"show": ?"carmen"', ask(http, "POST", "/actors/booking/mine/Book?wait=20", {"show": "carmen", "cents": 4500}))
+
+
+# Each key lists the programs that its function runs.
+RUNS = {
     "bank": run_bank,
+    "booking": run_booking,
     "chat": lambda: as_its_readme_says("chat", "--data", "chat"),
     "console": run_console,
+    "node traffic": run_traffic_against_the_demo,
     "orders": lambda: expect("all accounted for$", run("bin/orders", "--data", "orders")),
+    "payments": run_payments,
     "prices": lambda: run("bin/prices", "--data", "prices"),  # checks its own output
     "shop": lambda: as_its_readme_says("shop", "shop"),
     "steady telemetry": run_steady_against_telemetry,
+    "stock": run_stock,
     "teller": run_teller_against_three_branches,
 }
-RUNS = {"113004a": RUNS_OF_113004A, "45b50b7f": {**RUNS_OF_113004A, "booking": run_booking, "payments": run_payments}}
-RUNS["33774bc7"] = {**RUNS["45b50b7f"], "stock": run_stock}
 
 
 def main():
@@ -186,10 +226,15 @@ def main():
         os.chdir(work)
         if subprocess.run(["git", "-C", ROOT, "archive", "-o", f"{work}/examples.tar", release, "examples"], check=False).returncode:
             sys.exit(f"the examples of {release} come from the git history: run this in a complete clone")
-        run("tar", "xf", "examples.tar", "--exclude=examples/demo")  # The demo needs headers that are not installed.
-        built = build(flags)
-        assert built == sorted(" ".join(RUNS[release]).split()), f"not every example is both built and run: {built}"
-        for name, run_example in RUNS[release].items():
+        run("tar", "xf", "examples.tar")
+        for schema in Path("examples").glob("*/*.capnp"):
+            run("capnp", "compile", "-oc++", schema)
+        compiler, libraries = compiler_and_libraries(flags)
+        check_that_the_steps_are_needed(compiler)
+        apply_upgrade_steps()
+        built = build(compiler, libraries)
+        assert built == sorted(" ".join(RUNS).split()), f"not every example is both built and run: {built}"
+        for name, run_example in RUNS.items():
             try:
                 run_example()
             except (AssertionError, OSError, subprocess.SubprocessError) as failure:
