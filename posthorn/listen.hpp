@@ -1,4 +1,4 @@
-// The listeners of a node in your own program. `posthorn::run` opens its own.
+// The listeners of a node in your own program. A program that calls `run` already has those of posthornd.
 //
 //   auto amqp = posthorn::listen_for_amqp(*node, {.host = "127.0.0.1", .port = 5672, .protocols = {
 //       posthorn::mqtt_protocol({.port = 1883}),
