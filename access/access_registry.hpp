@@ -21,6 +21,7 @@
 // Threads   a copy may be read by any number of threads.
 #pragma once
 
+#include "access/access_command.hpp"
 #include "access/definitions/definitions.hpp"
 #include "access/definitions/unread_definitions.hpp"
 #include "access/policy.hpp"
@@ -230,17 +231,6 @@ struct edit_keys {
   std::function<result<wrapped_key>(const wrapped_key* present)> edit;  // gets null if there is none yet
   std::optional<std::string> vhost{};                                   // nullopt: all of them
 };
-
-using access_command =
-    std::variant<put_user, remove_user, put_permissions, remove_permissions, put_topic_permissions,
-                 remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
-                 remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
-                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
-                 put_shard_rules, edit_keys, put_release, select_release, remove_service, use_builtin,
-                 edit_definition, note_data_loss, mark_complete_backup>;
-
-// A command that succeeds has made, changed or removed something.
-enum class access_answer : std::uint8_t { created, changed, removed };
 
 // -----------------------------------------------------------------------------------------------------------
 

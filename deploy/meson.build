@@ -77,7 +77,6 @@ if is_variable('actors_dep')
     description: 'Actors with durable mailboxes and supervisors, and CAF that carries them',
     subdirs: 'posthorn',
     requires: public_requires,
-    requires_private: 'lmdb',  # for its header only
     # As headers of the system: whoever asks for warnings wants those of his own code, not CAF's. The standard is a variable,
     # because a flag would overrule a later one that a project has chosen.
     extra_cflags: '-isystem${includedir}/posthorn',

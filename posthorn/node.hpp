@@ -15,6 +15,7 @@
 
 #include "actors/caf_declarations.hpp"
 #include "broker/auth/auth_settings.hpp"
+#include "broker/broker_class.hpp"
 #include "broker/broker_settings.hpp"
 #include "broker/telemetry/problems.hpp"
 #include "broker/telemetry/trace_context.hpp"
@@ -277,7 +278,7 @@ public:
   [[nodiscard]] supervisor& tree() noexcept;
   // For plain CAF actors of your own.
   [[nodiscard]] caf::actor_system& system() noexcept;
-  // The broker, which listeners need.
+  // The broker, for `node_name`, `reload_keys`, `totals` and `metrics`.
   [[nodiscard]] posthorn::broker& broker() noexcept { return *broker_; }
   // The node's cluster component, which listeners also need. Null on a standalone node.
   [[nodiscard]] cluster::cluster_node* cluster_part() noexcept { return part_.get(); }

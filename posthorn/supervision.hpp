@@ -28,7 +28,6 @@
 #include "posthorn/standard.hpp"
 
 #include "actors/plain_actors.hpp"
-#include "broker/broker.hpp"
 #include "posthorn/node.hpp"
 
 #include <chrono>
