@@ -7,6 +7,7 @@
 #include "durable/actor_registry.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/state/history.hpp"
 #include "durable/testing/kind_host.hpp"
 #include "durable/turns/actor_port.hpp"
 #include "durable/turns/message_handler.hpp"

@@ -11,10 +11,10 @@
 #include "durable/client/client.hpp"
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/router_definition.hpp"
-#include "durable/state/history.hpp"
+#include "durable/state/history_event.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/calling_user.hpp"
-#include "persist/tables/actor_records.hpp"
+#include "persist/tables/actor_state.hpp"
 
 #include <chrono>
 #include <cstdint>
