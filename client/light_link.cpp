@@ -69,12 +69,9 @@ struct arriving_content {
 
 class light_link::state {
 public:
-  state(light_settings given, std::vector<amqp_address> addresses, resend_policy policy,
-        link_subscriber* subscriber)
+  state(light_settings given, std::vector<amqp_address> addresses)
       : settings{std::move(given)},
-        messages{name_of_run(), settings.waiting_max, settings.waiting_size_max, policy},
-        resends_{policy != resend_policy::never},
-        subscriber_{subscriber},
+        messages{name_of_run(), settings.waiting_max, settings.waiting_size_max},
         heartbeat_{addresses.front().heartbeat},
         nodes_{std::in_place, std::move(addresses), [this] { wake(); }} {}
   ~state() {
@@ -190,9 +187,7 @@ private:
     const auto wanted = static_cast<short>(has_more_to_write_ ? POLLIN | POLLOUT : POLLIN);
     pollfd ready[] = {{wake_, POLLIN, 0}, {connection_ ? connection_->socket() : -1, wanted, 0}};
     const auto sentences = std::exchange(unlogged_, {});
-    const auto deliveries = std::exchange(for_subscriber_, {});
     lock.unlock();
-    for (const auto& one : deliveries) subscriber_->on_delivery(*one);
     for (const auto& one : sentences) call_guarded("log", settings.log, one);
     (void)::poll(ready, 2, static_cast<int>(time.count()));
     eventfd_t count = 0;
@@ -206,15 +201,13 @@ private:
       if (!nodes_->has_tried_all() || std::exchange(has_told_of_none_, true)) return;
       if (!first_connection_) return note(nodes_->why_none().text);
       is_closed = true;
-      return std::exchange(first_connection_, std::nullopt)
-          ->set_value(resends_ ? nodes_->why_none() : nodes_->last_failure());
+      return std::exchange(first_connection_, std::nullopt)->set_value(nodes_->why_none());
     }
     address = nodes_->current();
-    connected_at_ = queues_probed_at_ = heard_at_ = spoke_at_ = progress_at_ = now;
+    connected_at_ = queues_probed_at_ = heard_at_ = spoke_at_ = now;
     has_told_of_none_ = false;
     has_more_to_write_ = true;
     messages.on_connected();
-    if (subscriber_ != nullptr) subscriber_->on_connected();
     note("connected to " + address);
     if (first_connection_) std::exchange(first_connection_, std::nullopt)->set_value({});
   }
@@ -223,7 +216,7 @@ private:
     note("lost " + std::exchange(address, {}) + ": " + why.text);
     connection_.reset();
     nodes_->on_lost(why, now);
-    messages.on_connection_lost(why);
+    messages.on_connection_lost();
     orders.on_connection_lost();
     arriving_.clear();
     out.clear();
@@ -233,7 +226,6 @@ private:
   void end_overdue(link_clock::time_point now) {
     std::optional<error> trouble;
     if (!connection_) {
-      if (!resends_) messages.end_all({errc::unreachable, "there is currently no connection to the node"});
       trouble = error{errc::unreachable, nodes_->why_none().text};
     } else if (connection_->is_blocked()) {
       trouble = overloaded("the node is blocking publishers (" + connection_->blocked_reason() +
@@ -249,14 +241,13 @@ private:
     if (!received) return received.error();
     if (*received) heard_at_ = now;
     while (true) {
-      const auto frame = connection_->next(resends_ ? amqp_client::channel_close::is_a_frame
-                                                    : amqp_client::channel_close::is_an_error);
+      const auto frame = connection_->next(amqp_client::channel_close::is_a_frame);
       if (!frame) return frame.error();
       if (!*frame) break;
       if (auto handled = on_frame(**frame, now); !handled) return handled;
     }
     if (*received) delivered.notify_all();
-    if (resends_ && now - heard_at_ > settings.silence_max)
+    if (now - heard_at_ > settings.silence_max)
       return error{errc::unreachable,
                    "it was silent for " + std::to_string(settings.silence_max.count()) + " ms"};
     if (nodes_->count() > 1 && messages.refusing_for() >= refusing_max)
@@ -266,19 +257,13 @@ private:
 
   result<void> write(link_clock::time_point now) {
     orders.write(out, connection_->channel_max(), now);
-    if (subscriber_ != nullptr) subscriber_->write(unconfirmed_messages::channel, out);
-    if (!resends_ || !connection_->is_blocked())
-      messages.write(out, unwritten_enough, connection_->frame_max(), now);
+    if (!connection_->is_blocked()) messages.write(out, unwritten_enough, connection_->frame_max(), now);
     write_probes(now);
     if (out.empty() && heartbeat_.count() != 0 && now - spoke_at_ >= heartbeat_ / 2)
       out.append(amqp091::heartbeat_frame.data(), amqp091::heartbeat_frame.size());
     if (!out.empty()) spoke_at_ = now;
     auto rest = std::string_view{out}.substr(written_);
-    const auto size_before = rest.size();
     if (auto sent = connection_->send_some(rest); !sent) return sent;
-    if (rest.empty() || rest.size() < size_before) progress_at_ = now;
-    // These messages have no deadline, so nothing else would end them.
-    if (!resends_ && now - progress_at_ > settings.silence_max) return why_stalled();
     has_more_to_write_ = !rest.empty() || out.size() >= unwritten_enough;
     written_ = out.size() - rest.size();
     if (written_ >= rest.size()) out.erase(0, std::exchange(written_, 0));
@@ -304,13 +289,6 @@ private:
         now - connected_at_ < refusing_max)
       return {};
     return overloaded("it reaches no majority of its cluster, or its disk hangs");
-  }
-
-  [[nodiscard]] error why_stalled() const {
-    auto text = "the broker accepted no data for " + std::to_string(settings.silence_max.count()) + " ms";
-    if (connection_->is_blocked())
-      text += ": it is blocking publishers (" + connection_->blocked_reason() + ')';
-    return {errc::unreachable, std::move(text)};
   }
 
   result<void> on_frame(const amqp091::frame& frame, link_clock::time_point now) {
@@ -362,7 +340,6 @@ private:
       messages.on_returned(*content.delivery.message);
     } else if (frame.channel == unconfirmed_messages::channel) {
       messages.on_answer(content.delivery.message);
-      if (subscriber_ != nullptr) for_subscriber_.push_back(content.delivery.message);
     } else {
       orders.on_delivery(std::move(content.delivery));
     }
@@ -371,13 +348,10 @@ private:
   }
 
   const int wake_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  const bool resends_;
-  link_subscriber* const subscriber_;          // may be null
   const std::chrono::milliseconds heartbeat_;  // 0: none are sent
   std::optional<node_rotation> nodes_;
   std::optional<std::promise<result<void>>> first_connection_;  // while `start` waits for it
   std::vector<std::string> unlogged_;
-  std::vector<envelope_ptr> for_subscriber_;  // at most what one read brings
   bool has_told_of_none_ = false;
 
   std::unique_ptr<amqp_client> connection_;  // null: there is none
@@ -385,7 +359,6 @@ private:
   std::size_t written_ = 0;  // of `out`
   bool has_more_to_write_ = false;
   link_clock::time_point heard_at_, spoke_at_, connected_at_, probed_at_, queues_probed_at_;
-  link_clock::time_point progress_at_;  // when the socket last took bytes, or none were waiting
 
   std::thread thread_;
 };
@@ -401,29 +374,12 @@ result<std::shared_ptr<light_link>> light_link::connect(light_settings settings)
   settings.deadline = std::min(settings.deadline, deadline_max);
   auto addresses = addresses_in(settings);
   if (!addresses) return addresses.error();
-  return start(std::make_unique<state>(std::move(settings), std::move(*addresses),
-                                       resend_policy::until_deadline, nullptr));
-}
-
-result<std::shared_ptr<light_link>> light_link::connect_without_resending(const amqp_address& to,
-                                                                          std::size_t unsent_max,
-                                                                          link_subscriber& subscriber) {
-  light_settings settings;
-  settings.silence_max = to.answer_time;
-  settings.deadline = deadline_max;
-  settings.waiting_max = unsent_max;
-  return start(
-      std::make_unique<state>(std::move(settings), std::vector{to}, resend_policy::never, &subscriber));
-}
-
-result<std::shared_ptr<light_link>> light_link::start(std::unique_ptr<state> made) {
+  auto made = std::make_unique<state>(std::move(settings), std::move(*addresses));
   if (auto started = made->start(); !started) return started.error();
   return std::shared_ptr<light_link>{new light_link{std::move(made)}};
 }
 
 void light_link::close() { state_->close(); }
-
-void light_link::wake() { state_->wake(); }
 
 std::string light_link::address() const {
   const std::lock_guard guard{state_->mutex};

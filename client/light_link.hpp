@@ -1,5 +1,5 @@
-// The reconnecting AMQP client: one connection at a time, to whichever node of a cluster answers. posthorn/light_client.hpp and
-// posthorn/remote.hpp are built on it.
+// The reconnecting AMQP client: one connection at a time, to whichever node of a cluster answers. posthorn/light_client.hpp
+// is built on it.
 //
 // Owns      a thread, which does all I/O, and the requests that wait for a node.
 // Threads   any.
@@ -19,26 +19,6 @@
 
 namespace posthorn {
 
-struct amqp_address;
-
-// Consumes on the channel on which a link publishes, so that its methods reach the node before the messages that follow them.
-//
-// Threads   all functions are called on the link's thread, and must not block.
-class link_subscriber {
-public:
-  link_subscriber() = default;
-  virtual ~link_subscriber() = default;
-  link_subscriber(const link_subscriber&) = delete;
-  link_subscriber& operator=(const link_subscriber&) = delete;
-
-  // These two must not call the link. Methods written to an earlier connection have no effect on a new one.
-  virtual void on_connected() = 0;
-  // Appends the methods that are due. The link ignores their replies.
-  virtual void write(std::uint16_t channel, amqp091::buffer& out) = 0;
-  // Receives every delivery on that channel, including replies to requests.
-  virtual void on_delivery(const envelope& message) = 0;
-};
-
 class light_link {
 public:
   using consumer_handle = client_subscriptions::order_id;
@@ -46,10 +26,6 @@ public:
 
   // Returns when a node has accepted the connection, or each address has failed once.
   [[nodiscard]] static result<std::shared_ptr<light_link>> connect(light_settings settings);
-  // The same for one node, with `resend_policy::never`: a message fails at once while there is no connection, and a channel
-  // error ends the connection. The subscriber must outlive the link.
-  [[nodiscard]] static result<std::shared_ptr<light_link>> connect_without_resending(
-      const amqp_address& to, std::size_t unsent_max, link_subscriber& subscriber);
   ~light_link();
   light_link(const light_link&) = delete;
   light_link& operator=(const light_link&) = delete;
@@ -80,12 +56,9 @@ public:
   void answer(const light_delivery& what, verdict how);
   // Logs a line on the client's thread.
   void note(std::string sentence);
-  // Makes the link call its subscriber's `write` soon.
-  void wake();
 
 private:
   class state;
-  [[nodiscard]] static result<std::shared_ptr<light_link>> start(std::unique_ptr<state> made);
   explicit light_link(std::unique_ptr<state> made);
 
   std::unique_ptr<state> state_;

@@ -106,12 +106,6 @@ void node_rotation::go_on(const error& why, time_point now) {
 
 std::string node_rotation::current() const { return addresses_[index_].host + ':' + addresses_[index_].port; }
 
-const error& node_rotation::last_failure() const {
-  const auto& last = failures_[(index_ + addresses_.size() - 1) % addresses_.size()];
-  expects(last.has_value(), "an attempt has failed");
-  return *last;
-}
-
 error node_rotation::why_none() const {
   error out{errc::unreachable, "no node accepts this client"};
   for (std::size_t i = 0; i < addresses_.size(); ++i) {

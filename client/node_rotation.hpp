@@ -42,8 +42,6 @@ public:
   // Returns an error that lists the failure of each address. It is `refused` if a node has rejected the
   // login, or has an invalid certificate.
   [[nodiscard]] error why_none() const;
-  // The error of the latest attempt or connection. Only valid while `has_tried_all` and there is no connection.
-  [[nodiscard]] const error& last_failure() const;
 
 private:
   void go_on(const error& why, time_point now);

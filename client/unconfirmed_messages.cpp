@@ -34,11 +34,7 @@ std::string receiver_of(const light_publish& message) {
 }  // namespace
 
 void unconfirmed_messages::add(light_publish message, teller tell, time_point now) {
-  if (!resends_ && unsent_.size() >= count_max_) {
-    return tell(overloaded(std::to_string(count_max_) +
-                           " messages are waiting to be sent: retry when some have been sent"));
-  }
-  if (resends_ && (all_.size() >= count_max_ || (!all_.empty() && size_ + message.body.size() > size_max_))) {
+  if (all_.size() >= count_max_ || (!all_.empty() && size_ + message.body.size() > size_max_)) {
     return tell(overloaded(std::to_string(all_.size()) + " messages of " + std::to_string(size_) +
                            " bytes are already pending, and this one was not sent: wait for the oldest, or "
                            "raise waiting_max and waiting_size_max"));
@@ -64,13 +60,11 @@ std::string unconfirmed_messages::properties_of(const light_publish& message, me
   if (!message.type.empty()) properties.type = message.type;
   properties.delivery_mode = std::uint8_t{2};
   properties.message_id = name_ + '-' + std::to_string(id);
-  if (resends_)
-    properties.headers.emplace().add("x-deduplication-header",
-                                     field_value::of_string(*properties.message_id));
+  properties.headers.emplace().add("x-deduplication-header", field_value::of_string(*properties.message_id));
   if (message.is_question) {
     properties.correlation_id = properties.message_id;
     properties.reply_to = std::string{direct_replies};
-  } else if (resends_ && may_be_for_actor(message)) {
+  } else if (may_be_for_actor(message)) {
     auto& headers = *properties.headers;
     if (actors_.size() >= actors_max && !actors_.contains(message.key)) actors_.clear();
     auto& actor = actors_[message.key];
@@ -87,7 +81,7 @@ std::string unconfirmed_messages::properties_of(const light_publish& message, me
 void unconfirmed_messages::write(amqp091::buffer& out, std::size_t size_enough, std::uint32_t frame_max,
                                  time_point now) {
   if (now >= rest_ends_) unsent_.merge(resting_);
-  while (!unsent_.empty() && out.size() < size_enough && (!resends_ || sent_.size() < count_max_)) {
+  while (!unsent_.empty() && out.size() < size_enough && sent_.size() < count_max_) {
     const auto id = *unsent_.begin();
     if (!sent_.empty() && std::min(id, sent_.begin()->second) <= last_suspect_) return;
     unsent_.erase(unsent_.begin());
@@ -169,8 +163,7 @@ void unconfirmed_messages::end_all(const error& why) {
 void unconfirmed_messages::on_connected() { phase_ = channel_phase::open; }
 
 // A question that was confirmed is asked again, too: the address for its answer is gone.
-void unconfirmed_messages::on_connection_lost(const error& why) {
-  if (!resends_) end_all(why);
+void unconfirmed_messages::on_connection_lost() {
   for (const auto& [id, one] : all_) unsent_.insert(id);
   resting_.clear();
   sent_.clear();
@@ -185,7 +178,7 @@ void unconfirmed_messages::on_channel_closed(const error& why) {
   } else {
     for (const auto& [tag, id] : sent_) last_suspect_ = std::max(last_suspect_, id);
   }
-  on_connection_lost(why);
+  on_connection_lost();
 }
 
 void unconfirmed_messages::on_settled(std::uint64_t tag, bool is_multiple, bool is_taken, time_point now) {
@@ -196,10 +189,7 @@ void unconfirmed_messages::on_settled(std::uint64_t tag, bool is_multiple, bool 
     const auto found = all_.find(at->second);
     if (found == all_.end()) continue;
     found->second.was_refused = !is_taken;
-    if (!is_taken && !resends_) {
-      end(at->second,
-          overloaded("the mailbox refused the message: it is full, or its Raft group has no leader"));
-    } else if (!is_taken) {
+    if (!is_taken) {
       if (resting_.empty()) rest_ends_ = now + rest;
       resting_.insert(at->second);
     } else if (!found->second.message.is_question) {

@@ -8,8 +8,6 @@
 // A broker that closes the channel does not say which message caused it. The messages that were in flight are
 // therefore resent one at a time, and the one that closes the channel by itself fails.
 //
-// With `resend_policy::never`, a basic.nack or a lost connection ends the message instead.
-//
 // Threads   a plain value without I/O; the caller passes in the time.
 #pragma once
 
@@ -39,11 +37,6 @@ struct light_publish {
   std::chrono::milliseconds within{};
 };
 
-enum class resend_policy : std::uint8_t {
-  until_deadline,  // each message has headers that let a node drop duplicates
-  never,           // the only limit is `count_max`, and it counts the messages that are not written yet
-};
-
 class unconfirmed_messages {
 public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -58,12 +51,8 @@ public:
   static constexpr std::size_t actors_max = 65'536;
 
   // `name` must be unique among all clients and all runs of this client.
-  unconfirmed_messages(std::string name, std::size_t count_max, std::size_t size_max,
-                       resend_policy policy = resend_policy::until_deadline)
-      : name_{std::move(name)},
-        count_max_{count_max},
-        size_max_{size_max},
-        resends_{policy != resend_policy::never} {}
+  unconfirmed_messages(std::string name, std::size_t count_max, std::size_t size_max)
+      : name_{std::move(name)}, count_max_{count_max}, size_max_{size_max} {}
 
   void add(light_publish message, teller tell, time_point now);
   // Appends the frames of the messages that are due, in the order of `add`, until `out` contains
@@ -78,8 +67,7 @@ public:
 
   // A connection begins with the channel open.
   void on_connected();
-  // Messages that will not be resent fail with `why`.
-  void on_connection_lost(const error& why = {errc::unreachable, "the connection was lost"});
+  void on_connection_lost();
   void on_channel_closed(const error& why);
   void on_settled(std::uint64_t tag, bool is_multiple, bool is_taken, time_point now);
   void on_returned(const envelope& message);
@@ -114,7 +102,6 @@ private:
 
   const std::string name_;
   const std::size_t count_max_, size_max_;
-  const bool resends_;
   std::map<message_id, entry> all_;
   std::set<std::pair<time_point, message_id>> deadlines_;
   std::size_t size_ = 0;

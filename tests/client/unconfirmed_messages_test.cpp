@@ -37,8 +37,7 @@ struct a_client {
     return found;
   }
 
-  resend_policy policy = resend_policy::until_deadline;
-  unconfirmed_messages messages{"me", 10, 1000, policy};
+  unconfirmed_messages messages{"me", 10, 1000};
   unconfirmed_messages::time_point now{1h};
   words ended{};
 };
@@ -70,27 +69,6 @@ TEST_CASE("a refused message rests and comes again, until its deadline", "[light
   client.messages.end_overdue(client.now + 10s, std::nullopt);
   CHECK(client.ended == words{"a/1 overloaded"});
   CHECK(client.written().empty());
-}
-
-TEST_CASE("without resending, a nack and a lost connection end their messages", "[light]") {
-  a_client client{resend_policy::never};
-  for (const auto* to : {"a/1", "a/2", "a/3"}) client.send(to);
-  CHECK(client.written() == words{"-", "-", "-"});
-  client.messages.on_settled(1, false, true, client.now);
-  client.messages.on_settled(2, false, false, client.now);
-  client.messages.on_connection_lost();
-  CHECK(client.ended == words{"a/1", "a/2 overloaded", "a/3 unreachable"});
-  client.now += 1s;
-  CHECK(client.written().empty());
-}
-
-TEST_CASE("without resending, only unwritten messages count against the limit", "[light]") {
-  a_client client{resend_policy::never};
-  for (int round = 0; round < 2; ++round) {
-    for (int n = 0; n < 11; ++n) client.send("a/1");
-    CHECK(client.written().size() == 10);
-  }
-  CHECK(client.ended == words{"a/1 overloaded", "a/1 overloaded"});
 }
 
 TEST_CASE("only the message that closes the channel alone is refused", "[light]") {
