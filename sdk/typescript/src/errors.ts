@@ -104,7 +104,7 @@ export function failureOf(error: unknown, depth = 0): Rejection | StepError | un
  * - `dropped`: the call had not begun by its `deadline`, so it was not handled.
  * - `timeout`, `closed`: the client stopped waiting. The message may still be handled.
  * - `unavailable`: no node could be reached.
- * - `refused`: the node did not accept the login or the service, or is too old for the call.
+ * - `refused`: the node did not accept the login or the service, or is older than 0.5.0.
  */
 export type ErrorCode =
   | 'rejected'

@@ -59,17 +59,13 @@ export class DeclaredOutputs {
     }
   }
 
-  get isEmpty(): boolean {
-    return this.#byName.size === 0;
-  }
-
   /** Returns `undefined` if there are none. */
   manifest(): object | undefined {
     const rules = [...this.#byName].map(([name, { keep, sizeMax, schema }]) => [
       name,
       { keep: timeLimit(keep), sizeMax, schema: jsonSchemaOf(schema, 'output') },
     ]);
-    return this.isEmpty ? undefined : Object.fromEntries(rules);
+    return rules.length === 0 ? undefined : Object.fromEntries(rules);
   }
 
   /** Is like `encodeOutputValue`, but uses the kind's own definition of the output. */

@@ -23,10 +23,10 @@ export class Warnings {
     this.#send?.(item);
   }
 
-  /** The node forgets the warnings of a closed connection. Pass `undefined` for a node that does not know the item. */
-  onConnection(send: ((item: Item) => void) | undefined): void {
+  /** The node forgets the warnings of a closed connection. */
+  onConnection(send: (item: Item) => void): void {
     this.#send = send;
-    for (const item of this.#items.values()) send?.(item);
+    for (const item of this.#items.values()) send(item);
   }
 }
 

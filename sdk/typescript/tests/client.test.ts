@@ -121,19 +121,9 @@ test('a message that is too large, or an invalid input or signal, is not sent', 
   assert.deepEqual(node.take(), []);
 });
 
-test('a start fails clearly on a node that is too old for it', async t => {
-  const { node, client } = scripted(t);
-  await client.ready();
-  node.push({ t: 'welcome', features: [], ...limits });
-  await assert.rejects(client.start(flow, '1', { n: 1 }), { code: 'refused', message: /upgrade posthornd/ });
-  assert.deepEqual(node.take(), []);
-});
-
 test('a repeated call has the rest of its deadline, and is not reported as unhandled', async t => {
   const { node, client, reply, say } = scripted(t, { deadline: '2s' });
-  const welcome = () => node.push({ t: 'welcome', features: ['deadlines'], ...limits });
   await client.ready();
-  welcome();
   const [once, twice] = [say(1, { deadline: 500 }), say(2)];
   void [say(3, { deadline: Infinity }), client.call(echo, '1').last(), client.send(echo, '1').say(4)];
   const deadlines = () => node.take().map(one => [one.deadline, one.defaultDeadline]);
@@ -143,15 +133,14 @@ test('a repeated call has the rest of its deadline, and is not reported as unhan
   await assert.rejects(once, { code: 'dropped' });
   node.cut();
   t.mock.timers.tick(800);
-  welcome();
+  node.welcome();
   assert.deepEqual(deadlines()[0], [1200, true]);
   reply(2, { type: 'posthorn.dropped' });
   await assert.rejects(twice, { code: 'timeout' });
 });
 
-test('a deadline is refused if the node or the call cannot have one', async t => {
-  const { node, client, say } = scripted(t);
-  await assert.rejects(say(1, { deadline: '1s' }), { code: 'refused', message: /deadlines/ });
+test('a deadline is refused if the call cannot have one', t => {
+  const { node, client } = scripted(t);
   assert.throws(() => client.send(echo, '1').say(1, { deadline: '1s' } as object), /applies only to `call`/);
   assert.throws(() => client.start(flow, '1', { n: 1 }, { deadline: '1s' } as object), /applies only to `call`/);
   assert.deepEqual(node.take(), []);

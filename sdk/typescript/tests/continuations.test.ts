@@ -10,11 +10,10 @@ type Code = (w: WorkflowContext) => Promise<unknown>;
 const [left, right] = [signal<number>('left'), signal<number>('right')];
 const nothing = () => {};
 
-async function play(code: Code, strict: boolean, ends = [1]): Promise<[RecordedRun, Plain]> {
+async function play(code: Code, strict: boolean): Promise<[RecordedRun, Plain]> {
   const run = new RecordedRun();
-  let result = await run.deploy(workflow('flow', code), { strict });
-  for (const step of ends) result = await run.end({}, { step });
-  return [run, result];
+  await run.deploy(workflow('flow', code), { strict });
+  return [run, await run.end({}, { step: 1 })];
 }
 
 async function release(w: WorkflowContext): Promise<void> {
@@ -125,9 +124,3 @@ for (const readsLoser of [false, true]) {
     assert.deepEqual(await run.result({ timeout: '5m' }), readsLoser ? [2, null] : [1, 2]);
   });
 }
-
-test('a strict run stops if its node would lose the signal of a loser', async () => {
-  const [, { verdict, reason }] = await play(losing(false), true, [1, 2, 3]);
-  assert.equal(verdict, 'stopped');
-  assert.match(reason, /has not read a signal.*upgrade posthornd/);
-});

@@ -6,23 +6,20 @@ import { actor, signal, update, type WorkflowContext, workflow } from 'posthorn'
 import { Client } from '#internal/client/client.js';
 import { ScriptedNode, ScriptedWorker } from './scripted-node.js';
 
-const features = ['workflow-controls', 'release-0.5'];
-const lacking = /the node lacks the feature 'release-0.5'/;
 const [go, change] = [signal('go'), update('change')];
 const box = actor('box', { on: { add() {} } });
 const child = workflow('child', async () => {});
 const delay = '2s';
 
-async function firstResult(code: (w: WorkflowContext) => unknown, known = features) {
+async function firstResult(code: (w: WorkflowContext) => unknown) {
   const worker = new ScriptedWorker(
     workflow('flow', async w => void code(w)),
     { strict: true },
   );
-  worker.welcome({ features: known });
   return (await worker.task({ do: 'run', history: [{ e: 'begun', at: 1, body: {} }] }))[0]!;
 }
 
-test('each send and start of a client takes a delay, and an older node never gets it', async () => {
+test('each send and start of a client takes a delay', async () => {
   const node = new ScriptedNode();
   const client = new Client(node);
   await client.ready();
@@ -34,14 +31,11 @@ test('each send and start of a client takes a delay, and an older node never get
     client.start(child, 'a', {}, { delay }),
     client.signalWithStart(child, 'a', {}, go, {}, { delay }),
   ];
-  node.welcome({ features: ['workflow-controls'] });
-  await Promise.all(all().map(call => assert.rejects(call, { code: 'refused', message: lacking })));
   const open = [client.send(box, 'a', { delay: 0 }).add()];
   assert.deepEqual(
     node.take().map(call => 'delay' in call),
     [false],
   );
-  node.welcome({ features });
   const ended = Promise.allSettled([...open, ...all()]);
   assert.deepEqual(
     node.take().map(call => call.delay ?? call.body.delay),
@@ -72,7 +66,7 @@ test('a delay is an error where it cannot apply', async () => {
   for (const code of inWorkflow) assert.match((await firstResult(code)).reason, /no option 'delay'/);
 });
 
-test('a turn sends with a delay, and fails on an older node', async () => {
+test('a turn sends with a delay', async () => {
   const worker = new ScriptedWorker(
     actor('sender', {
       on: {
@@ -84,16 +78,13 @@ test('a turn sends with a delay, and fails on an older node', async () => {
     }),
   );
   const turn = async () => (await worker.task({ do: 'turns', messages: [{ type: 'send', body: {} }] }))[0]!;
-  worker.welcome({ features: [] });
-  assert.match((await turn()).reason, lacking);
-  worker.welcome({ features });
   assert.deepEqual(
     (await turn()).effects.map((effect: { delay: number }) => effect.delay),
     [2000, 2000],
   );
 });
 
-test('a run that ends at once records its delayed send and detached children, and stops on an older node', async () => {
+test('a run that ends at once records its delayed send and detached children', async () => {
   const uses: ((w: WorkflowContext) => unknown)[] = [
     w => w.send(box, 'a', { delay }).add(),
     w => w.child(child, 'a', {}, { detached: true }),
@@ -105,9 +96,4 @@ test('a run that ends at once records its delayed send and detached children, an
     entries.map((entry: { delay?: number; detached?: true }) => entry.delay ?? entry.detached),
     [2000, true, true],
   );
-  for (const use of uses) {
-    const result = await firstResult(use, []);
-    assert.deepEqual([result.verdict, result.entries], ['stopped', []]);
-    assert.match(result.reason, lacking);
-  }
 });

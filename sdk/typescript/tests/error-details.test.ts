@@ -100,7 +100,7 @@ test('details pass from an activity to the caller of an update, and from `refuse
   assert.match((await run.describe()).failure!, /^error-code=no_stock data={"left":0} \| /);
 });
 
-test("a failure keeps a client error's details, and names its delay only to a node that knows it", async () => {
+test("a failure keeps a client error's details, and names its delay", async () => {
   const errors = [
     new PosthornError('rejected', 'sold out', detail),
     retry('busy', { after: '2s' }),
@@ -111,9 +111,5 @@ test("a failure keeps a client error's details, and names its delay only to a no
   const passed = await attempt(0);
   assert.equal(passed.verdict, 'failed');
   assert.match(passed.reason, /^error-code=no_stock data={"left":0} \| PosthornError: sold out\n {4}at /);
-  worker.welcome({ features: [] });
-  assert.deepEqual([(await attempt(1)).retryAfter, (await attempt(1)).verdict], [undefined, 'failed']);
-  assert.equal(worker.log.filter(line => line.includes('the delay of `retry` is ignored')).length, 1);
-  worker.welcome({ features: ['release-0.5'] });
   assert.deepEqual([(await attempt(1)).retryAfter, (await attempt(2)).retryAfter], [2000, 1]);
 });

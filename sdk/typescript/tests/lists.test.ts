@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { actor, type ListEntry, remote, serve, workflow } from 'posthorn';
+import { actor, type ListEntry, remote, workflow } from 'posthorn';
 import { ScriptedWorker } from './scripted-node.js';
-import { listen } from './scripted-server.js';
 import { virtualNode } from './virtual-node.js';
 
 const order = actor('order', {
@@ -141,19 +140,4 @@ test('a mistaken definition throws', () => {
   assert.throws(() => actor('a', { on, lists: { ['x'.repeat(32)]: sort } }), /use 1 to 31 ASCII letters/);
   assert.throws(() => actor('a', { on, lists: { x: 1 as never } }), /the list 'x' needs a function/);
   assert.throws(() => actor('a', { on, changesTombstones: true }), /but no 'changes'/);
-});
-
-test('a kind without lists and tombstones has the manifest that an older node accepts', () => {
-  const kind = actor('plain', { on: { touch() {} }, changes: 'feed', changesTombstones: false });
-  const { indexes, options } = new ScriptedWorker(kind).hello.manifest.kinds[0];
-  assert.deepEqual([indexes, options], [[], { changes: 'feed' }]);
-});
-
-test('a worker says that lists need a newer node', async t => {
-  const text = "the kind 'order': '%large' cannot be the name of an index: use 1 to 32 ASCII letters";
-  const { url } = await listen(t, 0, assert.ifError, () => ({ t: 'error', text, retry: false }));
-  await assert.rejects(serve('shop', [order], { url, handleSignals: false }), {
-    code: 'refused',
-    message: /^lists need a newer node: upgrade posthornd/,
-  });
 });

@@ -4,9 +4,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { activity, type StepContext } from 'posthorn';
 import { Pending } from '#internal/pending.js';
-import { Worker } from '#internal/worker/worker.js';
-import { chat, text } from './chat.js';
-import { type Plain, ScriptedNode, ScriptedWorker } from './scripted-node.js';
+import { text } from './chat.js';
+import { type Plain, ScriptedWorker } from './scripted-node.js';
 
 const nextPass = () => new Promise(setImmediate);
 const valuesOf = (read: Plain): string[] => read.values.map(({ json }: Plain) => JSON.parse(json));
@@ -21,7 +20,7 @@ async function attempt(t: TestContext) {
     return end.promise;
   };
   const node = new ScriptedWorker(activity('tool', code));
-  node.welcome({ features: ['live'], bodyMax: 4 << 20 });
+  node.welcome({ bodyMax: 4 << 20 });
   const grant = node.begin({ do: 'call', key: 'k' });
   const { write } = await started.promise;
   t.mock.timers.enable({ apis: ['setTimeout'] });
@@ -93,14 +92,7 @@ test('a lost attempt that has written runs again', async t => {
   end.resolve();
   assert.equal((await take())[0]?.verdict, 'done');
   node.cut();
-  node.welcome({ features: ['live'] });
+  node.welcome();
   await node.task({ do: 'call', key: 'k', lost: [grant] });
   assert.equal(count(), 2);
-});
-
-test('a service with outputs does not start on an older node', async () => {
-  const node = new ScriptedNode();
-  const refusal = { code: 'refused', message: /has outputs.*upgrade posthornd/ };
-  await assert.rejects(new Worker('test', [chat], node, { release: '1' }).start(), refusal);
-  assert.equal(node.isClosed, true);
 });

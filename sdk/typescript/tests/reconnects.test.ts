@@ -19,14 +19,14 @@ const clients: Record<string, Connect> = {
   browser: (url, token) => browser.connect({ url, token, WebSocket }),
 };
 
-/** The token is the name of the account. The token 'old' gets the `welcome` of an older node. */
+/** The token is the name of the account. */
 async function scripted(t: TestContext, connect: Connect, token: TokenSource) {
   const items: Plain[] = [];
   const server = await listen(
     t,
     0,
     item => items.push(plain(item)),
-    hello => ({ features: ['live', 'workflow-controls'], account: hello.token === 'old' ? undefined : hello.token }),
+    hello => ({ account: hello.token }),
   );
   const client = await connect(server.url, token);
   t.after(() => client.close());
@@ -40,7 +40,7 @@ async function scripted(t: TestContext, connect: Connect, token: TokenSource) {
 
 for (const [name, connect] of Object.entries(clients)) {
   test(`${name}: open calls fail when the user changes, and watches go on`, async t => {
-    const tokens = ['anna', 'anna', 'old'];
+    const tokens = ['anna', 'anna', 'anna'];
     const [asked, bob] = [new Pending(), new Pending<string>()];
     const { client, take, reply, cut } = await scripted(t, connect, () => {
       if (tokens.length === 0) asked.resolve();

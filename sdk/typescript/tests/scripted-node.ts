@@ -54,7 +54,7 @@ export class ScriptedNode implements Transport {
   }
 
   welcome(fields: Plain = {}): void {
-    this.push({ t: 'welcome', features: this.hello.features, ...limits, ...fields });
+    this.push({ t: 'welcome', ...limits, ...fields });
   }
 
   push(item: Plain): void {
@@ -92,7 +92,7 @@ export class ScriptedWorker extends ScriptedNode {
     return grant;
   }
 
-  /** Runs a task to its end, and returns its items except for the reads. */
+  /** Runs a task to its end, and returns its items except for reads and warnings. */
   async task(fields: Plain, answer?: (read: Plain) => Plain): Promise<Plain[]> {
     const grant = this.begin(fields);
     const items: Plain[] = [];
@@ -100,7 +100,7 @@ export class ScriptedWorker extends ScriptedNode {
       await new Promise(setImmediate);
       for (const item of this.take()) {
         if (item.t === 'read') this.push({ t: 'value', grant, id: item.id, ...answer!(item) });
-        else items.push(item);
+        else if (item.t !== 'warning') items.push(item);
       }
     }
     return items;

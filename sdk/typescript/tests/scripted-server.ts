@@ -10,6 +10,8 @@ import type { Item } from '#internal/wire/items.js';
 import { until } from './real-node.js';
 import { limits, type Plain, packed, plain } from './scripted-node.js';
 
+const welcome = { t: 'welcome', features: ['release-0.5'], ...limits };
+
 export function framesOf(items: Item[], settings = {}): Buffer[] {
   const frames: Buffer[] = [];
   const writer = Object.assign(new FrameWriter(frame => frames.push(Buffer.from(frame))), settings);
@@ -37,7 +39,7 @@ export async function listen(
       frames.push(parseFrame(frame));
       for (const item of frames.at(-1)!) {
         if (item.t !== 'hello') onItem(item, socket);
-        else push(sockets[sockets.push(socket) - 1]!, { t: 'welcome', ...limits, silenceMax, ...onHello(item) });
+        else push(sockets[sockets.push(socket) - 1]!, { ...welcome, silenceMax, ...onHello(item) });
       }
     }),
   );

@@ -185,17 +185,11 @@ test('`posthorn check` reads the states of a node or a file, and fails for an ig
   );
 });
 
-test('`posthorn check` keeps its exit code if a node is older, or the user may not export', async t => {
-  const upgrading = 'an export is not available until all members of the cluster are upgraded';
-  for (const refusal of [undefined, { error: 'forbidden', text: 'no tag' }, { error: 'invalid', text: upgrading }]) {
-    const { url } = await listen(
-      t,
-      0,
-      ({ id, op }, socket) => push(socket, { t: 'reply', id, ...(op ? refusal : { names: [] }) }),
-      () => ({ features: ['workflow-controls', ...(refusal ? ['release-0.5'] : [])] }),
-    );
-    const output = await command('cents', true, ['--url', url]);
-    assert.match(output, new RegExp(`^0 0 passed.*\nstates were not checked: .*${refusal?.text ?? 'posthornd'}\n$`));
-    if (!refusal) assert.match(await command('cents', false, ['--url', url]), /^1 .*no workflow to check/s);
-  }
+test('`posthorn check` keeps its exit code if the user may not export', async t => {
+  const refusal = { error: 'forbidden', text: 'no tag' };
+  const { url } = await listen(t, 0, ({ id, op }, socket) =>
+    push(socket, { t: 'reply', id, ...(op ? refusal : { names: [] }) }),
+  );
+  assert.match(await command('cents', true, ['--url', url]), /^0 0 passed.*\nstates were not checked: .*no tag\n$/);
+  assert.match(await command('cents', false, ['--url', url]), /^1 .*no workflow to check/s);
 });

@@ -186,17 +186,17 @@ test('an import waits for a worker, and ends if none comes', async t => {
   await assert.rejects(node.actors.import([lineOf('b', 1)], { timeout: '5s' }), { code: 'timeout' });
 });
 
-async function scripted(t: TestContext, features: string[], answer: (args: Plain) => Plain) {
+async function scripted(t: TestContext, answer: (args: Plain) => Plain) {
   const onItem = (item: Item, socket: Parameters<typeof push>[0]) =>
     push(socket, { t: 'reply', id: item.id, body: answer(plain(item).body) });
-  const client = await connect({ url: (await listen(t, 0, onItem, () => ({ features }))).url });
+  const client = await connect({ url: (await listen(t, 0, onItem)).url });
   t.after(() => client.close());
   return client;
 }
 
 test('an import sends only the unavailable lines again', async t => {
   const calls: string[][] = [];
-  const client = await scripted(t, ['workflow-controls', 'release-0.5'], ({ lines }) => {
+  const client = await scripted(t, ({ lines }) => {
     const isBusy = (line: string) => line === 'never' || (line === 'later' && calls.length < 3);
     calls.push(lines);
     return {
@@ -210,13 +210,7 @@ test('an import sends only the unavailable lines again', async t => {
 
 test('an import has three batches open, reports them in order, and holds one back that repeats an actor', async t => {
   const calls: Plain[] = [];
-  const features = ['workflow-controls', 'release-0.5'];
-  const server = await listen(
-    t,
-    0,
-    item => calls.push(plain(item)),
-    () => ({ features }),
-  );
+  const server = await listen(t, 0, item => calls.push(plain(item)));
   const client = await connect({ url: server.url });
   t.after(() => client.close());
   const answer = (at: number, outcome: string) => {
@@ -242,14 +236,6 @@ test('an import has three batches open, reports them in order, and holds one bac
   answer(5, 'created');
   const { created, failed } = await report;
   assert.deepEqual([created, failed.map(({ line }) => line)], [4997, [1, 1001, 2001]]);
-});
-
-test('an older node gets no request for stored states', async t => {
-  const client = await scripted(t, ['workflow-controls'], () => assert.fail());
-  const refusal = { code: 'refused', message: /upgrade posthornd/ };
-  await assert.rejects(client.list(account), refusal);
-  await assert.rejects(client.actors.get(account, 'anna'), refusal);
-  await assert.rejects(client.actors.import([lineOf('anna', 1)]), refusal);
 });
 
 test('an import into a real node goes on after a kill, and spans several batches and pages', async t => {

@@ -91,12 +91,12 @@ test('plain data passes in a strict service, also from another realm or without 
   assert.equal(JSON.stringify(result!.reply), '[{"a":[1]},{"a":1},{},0,{"__proto__":1},"\\\\ud800"]');
 });
 
-test('a warning is logged once, and is sent on each connection to a node that knows it', async () => {
+test('a warning is logged once, and is sent on each connection', async () => {
   const node = serving(async () => new Date(), false);
   const sent = async () => (await node.task(go())).map(item => item.t);
   assert.deepEqual(await sent(), ['result']);
   node.cut();
-  node.welcome({ features: ['warnings'] });
+  node.welcome();
   const [warning, ...rest] = node.take();
   assert.deepEqual([warning!.t, warning!.kind, rest, await sent()], ['warning', 'a', [], ['result']]);
   assert.deepEqual(node.log, [`warning for 'a': ${warning!.text}`]);

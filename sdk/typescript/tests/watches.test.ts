@@ -94,12 +94,7 @@ test('a watch of the progress ends with its run', async t => {
 
 test('a poll is repeated with its cursor, and is cancelled when its consumer stops', async t => {
   const items: Item[] = [];
-  const server = await listen(
-    t,
-    0,
-    item => items.push(item),
-    () => ({ features: ['live'] }),
-  );
+  const server = await listen(t, 0, item => items.push(item));
   const client = await connect({ url: server.url, log() {} });
   t.after(() => client.close());
   const take = async () => {
@@ -136,19 +131,4 @@ test('a poll is repeated with its cursor, and is cancelled when its consumer sto
   await take();
   await client.close();
   await closed;
-});
-
-test('an older node gets no watch, read or request for a token', async t => {
-  const server = await listen(
-    t,
-    0,
-    () => assert.fail(),
-    () => ({ features: ['workflow-controls'] }),
-  );
-  const client = await connect({ url: server.url });
-  t.after(() => client.close());
-  const refusal = { code: 'refused', message: /upgrade posthornd/ };
-  await assert.rejects(client.watch(chat, 'a').lines().next(), refusal);
-  await assert.rejects(client.read(chat, 'a', said).next(), refusal);
-  await assert.rejects(client.tokens.create({ subject: 'anna', allow: [] }), refusal);
 });

@@ -3,8 +3,9 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { connect } from 'posthorn';
-import { WebSocketServer } from 'ws';
+import { actor, connect, serve } from 'posthorn';
+import * as browser from 'posthorn/browser';
+import WebSocket, { WebSocketServer } from 'ws';
 import { parseFrame } from '#internal/wire/frames.js';
 import { firstAttemptOf } from '#internal/wire/settings.js';
 import { framesOf, listen } from './scripted-server.js';
@@ -70,6 +71,24 @@ test('connect fails after its timeout, and at once for wrong settings', async t 
   await assert.rejects(connect({ url, tls: {} }), /needs wss/);
   await assert.rejects(connect({ url, username: 'anna' } as never), /no option 'username'/);
 });
+
+const logins: Record<string, (url: string) => Promise<unknown>> = {
+  client: url => connect({ url }),
+  browser: url => browser.connect({ url, token: () => 'any', WebSocket }),
+  worker: url => serve('shop', [actor('a', { on: { go() {} } })], { url, release: '1', handleSignals: false }),
+};
+
+for (const [name, logIn] of Object.entries(logins)) {
+  test(`a ${name} refuses a node that is older than 0.5.0, and does not try again`, async t => {
+    const features = ['workflow-controls', 'activities', 'capnp-kinds', 'deadlines'];
+    const { url, frames } = await listen(t, 0, assert.ifError, () => ({ features }));
+    await assert.rejects(logIn(url), { code: 'refused', message: 'the node is older than 0.5.0: upgrade posthornd' });
+    assert.deepEqual(
+      frames.flat().map(item => item.t),
+      ['hello'],
+    );
+  });
+}
 
 test('a client that is sent away tries the next address of its host', async t => {
   const { server, url } = await listen(t, 0, (_, socket) => socket.close());

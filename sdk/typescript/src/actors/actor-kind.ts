@@ -191,7 +191,6 @@ function actorOptions(name: string, options: ActorOptions): object {
     forgetAfter: milliseconds(forgetAfter),
     stashMax,
     changes,
-    // An older node refuses this option even if it is false.
-    changesTombstones: changesTombstones || undefined,
+    changesTombstones,
   };
 }

@@ -11,7 +11,6 @@ import type { Scope } from '../scope.js';
 import { lineOfCaller, type UserFunction } from '../source-lines.js';
 import { refuseOrWarn, warnAt } from '../strict.js';
 import { type User, userOf } from '../user.js';
-import { lackOf, release05 } from '../wire/features.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
@@ -38,7 +37,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   hasSucceeded = false;
   hasReportedLateChange = false;
   hasReadUser = false;
-  /** Programs of 0.4 may assign `{}` to get all defaults back. */
+  /** Unless the service is strict, assigning `{}` to the state restores all defaults. */
   resetsState = false;
   readonly #kind: ActorKind;
   readonly #task: Task<TurnsItem>;
@@ -133,7 +132,6 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown, options?: DelayOptions): S {
     if (typeof to !== 'string') return sender(to, idOrType as string, message, (...args) => this.send(...args));
     const delay = delayOf(options);
-    if (delay && !this.host.hasFeature(release05)) throw new Error(`a send has a delay, but ${lackOf(release05)}`);
     const { type, body } = outgoing(to, idOrType, message, this);
     return this.record({ do: 'send', to, type, delay }, body) as S;
   }

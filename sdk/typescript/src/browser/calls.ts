@@ -155,7 +155,7 @@ export class BrowserCalls implements Poller {
     } else if (item.t === 'welcome') {
       this.#outage = undefined;
       if (this.#account.update(item as Welcome)) for (const fail of this.#onUserChange) fail();
-      this.#open.onWelcome(item as Welcome);
+      this.#open.onWelcome();
       this.#ready.resolve();
       this.#report(true);
     }

@@ -1,5 +1,6 @@
 import { PosthornError } from '../errors.js';
 import { Pending } from '../pending.js';
+import { checkNodeVersion } from '../wire/handshake.js';
 import type { Item, Welcome } from '../wire/items.js';
 import { decodeFrame, encodeFrame } from './frames.js';
 
@@ -86,7 +87,7 @@ export class Connection {
     } catch {
       this.end('the node sent a malformed frame');
     }
-    for (const item of items) {
+    for (const item of items.map(checkNodeVersion)) {
       if (item.t === 'error') this.end(String(item.text), item.retry === false ? 'refused' : 'unavailable');
       if (this.#hasEnded) return;
       if (item.t === 'welcome') this.#onWelcome(item as Welcome);

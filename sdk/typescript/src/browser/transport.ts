@@ -2,7 +2,7 @@ import { checkNoOthers, checkString } from '../arguments.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { PosthornError } from '../errors.js';
 import { sleep } from '../sleep.js';
-import { isRefusedLogin } from '../wire/features.js';
+import { isRefusedLogin } from '../wire/handshake.js';
 import type { Item } from '../wire/items.js';
 import { type TokenSource, tokenOf } from '../wire/token-source.js';
 import type { Receiver, Transport } from '../wire/transport.js';

@@ -23,8 +23,6 @@ export interface StateCheckOptions {
 
 const failuresMax = 1000;
 const ignoredMax = 100;
-/** Only this text tells a cluster with an older member from an invalid call. */
-const duringUpgrade = 'until all members of the cluster are upgraded';
 
 /**
  * Runs the migrations, indexes and lists of the actors among `kinds` on stored states, in this process.
@@ -75,7 +73,7 @@ class Checker {
       for await (const line of lines) this.#add(line, `an actor of '${kind.name}'`);
     } catch (error) {
       if (!(error instanceof PosthornError)) throw error;
-      if (error.code === 'refused' || error.code === 'forbidden' || error.message.includes(duringUpgrade)) {
+      if (error.code === 'forbidden') {
         this.report.refusal ??= error.message;
         return;
       }

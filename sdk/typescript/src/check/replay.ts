@@ -23,7 +23,6 @@ const offline: Omit<TaskHost, 'strict' | 'warn' | 'hooks' | 'isolate'> = {
   bodyMax: 16 << 20,
   environment: realEnvironment,
   hangPolicy: { isWatched: true, exits: false },
-  hasFeature: () => true,
   log() {},
   send() {},
   mayStartFunction: () => false,

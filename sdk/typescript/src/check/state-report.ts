@@ -43,7 +43,7 @@ export class StateReport {
   uncheckedCount = 0;
   /** The number of lines in a file whose kind the code lacks. They do not fail the check. */
   otherCount = 0;
-  /** The reason if the node is too old for an export, or if the user may not export. */
+  /** The reason if the user may not export. */
   refusal: string | undefined;
   /** The reason if the check could not be completed for another cause. */
   failure: string | undefined;

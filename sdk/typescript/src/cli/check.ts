@@ -49,7 +49,7 @@ function packageFor(importer: string): string | undefined {
 
 async function runProgram(file: string, request: CheckRequest): Promise<number> {
   const used = packageFor(resolve(file));
-  // The `serve` of an older package would deploy the code.
+  // The `serve` of another version may not understand the request, and would then deploy the code.
   if (used && used !== packageFor(import.meta.url))
     throw new Error(
       `'${file}' imports another copy of this package: run \`node_modules/.bin/posthorn check\` in its project`,

@@ -8,17 +8,7 @@ import { type HookOptions, Hooks } from '../hooks.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
 import { sleep } from '../sleep.js';
-import {
-  checkControls,
-  checkFeature,
-  deadlines,
-  features,
-  live,
-  needsControls,
-  needsLive,
-  needsRelease05,
-  release05,
-} from '../wire/features.js';
+import { features } from '../wire/handshake.js';
 import { checkSize, type Item, type Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { hookInfoOf } from './call-hooks.js';
@@ -75,7 +65,6 @@ interface OpenCall {
   readonly nature: Nature;
   readonly item: Item;
   readonly size: number;
-  readonly isDelayed: boolean;
   readonly timeout: number;
   /** The end of the timeout. */
   readonly endsAt: number;
@@ -152,7 +141,7 @@ export class Calls implements Poller {
   }
 
   /** Takes over `item`, and resolves with the decoded reply. */
-  make(item: Item, nature: Nature, options: SendOptions, deadline?: Deadline): Promise<unknown> {
+  make(item: Item, nature: Nature, options: CallOptions, deadline?: Deadline): Promise<unknown> {
     const info = this.#hooks && hookInfoOf(item);
     if (!info) return this.#make(item, nature, options, deadline);
     return this.#hooks!.around(info, () => {
@@ -161,12 +150,7 @@ export class Calls implements Poller {
     });
   }
 
-  #make(
-    item: Item,
-    nature: Nature,
-    { timeout: given, signal, delay }: SendOptions,
-    deadline?: Deadline,
-  ): Promise<unknown> {
+  #make(item: Item, nature: Nature, { timeout: given, signal }: CallOptions, deadline?: Deadline): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timeout = given === undefined ? this.#timeout : timeoutOf(given);
       const beginWithin = deadline === 'default' ? this.#deadline : timeoutOf(deadline ?? Number.POSITIVE_INFINITY);
@@ -182,7 +166,6 @@ export class Calls implements Poller {
         nature,
         item,
         size,
-        isDelayed: Boolean(delay),
         timeout,
         endsAt: now + timeout,
         beginBy: now + beginWithin,
@@ -294,13 +277,7 @@ export class Calls implements Poller {
       call.nature === 'idempotent' && this.environment.isRealTime ? Math.min(timeLeft, resultPeriod) : timeLeft;
     if (item.do === 'request') item.within = Number.isFinite(within) ? Math.ceil(within) : 0;
     try {
-      if (needsControls(item)) checkControls(this.#welcome);
-      if (call.isDelayed || needsRelease05(item)) checkFeature(this.#welcome, release05);
-      if (needsLive(item)) checkFeature(this.#welcome, live);
-      if (Number.isFinite(call.beginBy)) {
-        checkFeature(this.#welcome, deadlines);
-        item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);
-      }
+      if (Number.isFinite(call.beginBy)) item.deadline = Math.max(Math.ceil(call.beginBy - this.environment.now()), 0);
       if (item.b) checkSize(item.b[0] as string, this.#welcome.bodyMax, 'the message');
       call.isSent = true;
       this.transport.send(item);
@@ -325,7 +302,7 @@ export class Calls implements Poller {
       this.#outage = undefined;
       this.#ready?.resolve();
       this.sweep();
-      if (this.#welcome) this.#polls.onWelcome(this.#welcome);
+      if (this.#welcome) this.#polls.onWelcome();
     }
   }
 

@@ -1,6 +1,5 @@
 import { PosthornError } from '../errors.js';
-import { checkFeature, live } from '../wire/features.js';
-import type { Item, Welcome } from '../wire/items.js';
+import type { Item } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 
 export interface Repetition {
@@ -20,7 +19,7 @@ interface OpenCall extends Repetition {
 /** Sends each call again after a reconnect, until it has a reply. It has no timers, and a browser also uses it. */
 export class RepeatedCalls {
   readonly #open = new Map<unknown, OpenCall>();
-  #welcome: Welcome | undefined;
+  #isConnected = false;
   #isDown = false;
   #end: PosthornError | undefined;
 
@@ -52,12 +51,12 @@ export class RepeatedCalls {
       const call = { itemOf, signal, onOutage, settle, isPolling: false };
       this.#open.set(id, call);
       signal.addEventListener('abort', onAbort);
-      if (this.#welcome || this.#isDown) this.#send(id, call);
+      if (this.#isConnected || this.#isDown) this.#send(id, call);
     });
   }
 
-  onWelcome(welcome: Welcome): void {
-    this.#welcome = welcome;
+  onWelcome(): void {
+    this.#isConnected = true;
     this.#isDown = false;
     for (const [id, call] of [...this.#open]) if (this.#open.has(id)) this.#send(id, call);
   }
@@ -67,7 +66,7 @@ export class RepeatedCalls {
   }
 
   onLost(error: PosthornError, isFinal: boolean): void {
-    this.#welcome = undefined;
+    this.#isConnected = false;
     this.#isDown = true;
     if (isFinal) this.#end ??= error;
     for (const call of this.#open.values()) call.isPolling = false;
@@ -80,12 +79,10 @@ export class RepeatedCalls {
   /** Without a connection, it only reports the outage. */
   #send(id: unknown, call: OpenCall): void {
     try {
-      if (this.#welcome) {
+      if (this.#isConnected) {
         const item = call.itemOf();
-        const isPoll = item.do === 'watch' || item.do === 'read';
-        if (isPoll) checkFeature(this.#welcome, live);
         this.transport.send({ ...item, id });
-        call.isPolling = isPoll;
+        call.isPolling = item.do === 'watch' || item.do === 'read';
       }
       call.onOutage?.(this.#isDown);
     } catch (error) {

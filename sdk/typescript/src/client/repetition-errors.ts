@@ -9,8 +9,8 @@ const notAccepted: unknown[] = ['forbidden', 'invalid', 'not_found', 'overloaded
 export class Account {
   #last: string | undefined;
 
-  /** Returns true if this login has another user than the last one. An older node names no account. */
-  update({ account = this.#last }: Welcome): boolean {
+  /** Returns true if this login has another user than the last one. */
+  update({ account }: Welcome): boolean {
     const hasChanged = this.#last !== undefined && account !== this.#last;
     this.#last = account;
     return hasChanged;

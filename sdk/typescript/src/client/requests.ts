@@ -26,7 +26,7 @@ export class Requests {
   /** Encodes a message of the user's. */
   encode(to: string, type: Parameters<typeof outgoing>[1], message: unknown, options?: CallOptions): Outgoing {
     const encoded = outgoing(to, type, message, { host: this.host, name: to });
-    // The node compares the bytes of calls with the same key, and version 0.4 may have made the first of them.
+    // The node compares the bytes of calls with the same key, and may have stored the first of them with `{}`.
     const keepsOldForm = encoded.body === missingJson && options?.key !== undefined && !this.host.strict;
     return keepsOldForm ? { ...encoded, body: '{}' } : encoded;
   }
@@ -55,7 +55,7 @@ export class Requests {
       body: 0,
       b: [body],
     };
-    return this.calls.make(item, nature, delay ? { ...options, delay } : options) as Promise<void>;
+    return this.calls.make(item, nature, options) as Promise<void>;
   }
 
   /** Requests the start of a run. `fields` are the members of its body, in JSON. */
@@ -72,7 +72,7 @@ export class Requests {
       body: 0,
       b: [body],
     };
-    return this.calls.make(item, 'change', { ...options, delay }) as Promise<T>;
+    return this.calls.make(item, 'change', options) as Promise<T>;
   }
 
   publish(

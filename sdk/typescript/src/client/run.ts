@@ -37,8 +37,8 @@ export interface RunDescription {
   /** Why the run has stopped, or what needs an operator. */
   problem: string | null;
   started_at: number | null;
-  /** When the code of a delayed run begins, while it waits for that. Nodes of version 0.4 lack it. */
-  begins_at?: number | null;
+  /** When the code of a delayed run begins, while it waits for that. */
+  begins_at: number | null;
   ended_at: number | null;
   retries: number;
   resets: number;

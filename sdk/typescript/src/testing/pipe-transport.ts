@@ -1,4 +1,5 @@
 import { PosthornError } from '../errors.js';
+import { checkNodeVersion } from '../wire/handshake.js';
 import type { Item } from '../wire/items.js';
 import type { Receiver, Transport } from '../wire/transport.js';
 import type { Network } from './network.js';
@@ -63,9 +64,11 @@ export class PipeTransport implements Transport {
       this.network.onRecovery.add(() => this.#connect());
       return;
     }
-    this.network.connections.set(this.#connection.c, item =>
-      item.t === 'error' ? this.lose(String(item.text), !item.retry) : this.receive(item),
-    );
+    this.network.connections.set(this.#connection.c, given => {
+      const item = checkNodeVersion(given);
+      if (item.t === 'error') this.lose(String(item.text), !item.retry);
+      else this.receive(item);
+    });
     this.send({ ...this.hello, ...this.#connection });
   }
 }

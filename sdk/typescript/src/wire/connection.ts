@@ -1,6 +1,7 @@
 import WebSocket from 'ws';
 import { PosthornError } from '../errors.js';
 import { FrameWriter, parseFrame } from './frames.js';
+import { checkNodeVersion } from './handshake.js';
 import type { Item, Welcome } from './items.js';
 import { Silence } from './silence.js';
 
@@ -92,7 +93,7 @@ export class Connection {
     } catch (error) {
       this.#fail(`the node sent a malformed frame: ${(error as Error).message}`);
     }
-    for (const item of items) {
+    for (const item of items.map(checkNodeVersion)) {
       if (item.t === 'error') this.#fail(String(item.text), item.retry === false ? 'refused' : 'unavailable');
       else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
       else if (item.t === 'task') this.#silence.lower(item.silenceMax);

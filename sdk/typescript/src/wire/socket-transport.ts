@@ -6,7 +6,7 @@ import { PosthornError } from '../errors.js';
 import { type Log, logToStderr } from '../log.js';
 import { addressOptions } from './addresses.js';
 import { Connection } from './connection.js';
-import { isRefusedLogin } from './features.js';
+import { isRefusedLogin } from './handshake.js';
 import type { Item } from './items.js';
 import { type ConnectionOptions, firstAttemptOf, hasTokenSource, loginOf, tlsOf, urlsOf } from './settings.js';
 import { TokenRenewal } from './token-renewal.js';

@@ -1,8 +1,6 @@
 import { encodeReason } from '../error-details.js';
 import { DetailedError, Rejection, RetryError, reasonOf } from '../errors.js';
 import { describeError, type UserFunction } from '../source-lines.js';
-import { warnAt } from '../strict.js';
-import { lackOf, release05 } from '../wire/features.js';
 import type { ResultFields, Task } from './task.js';
 
 /** Returns the result for an exception of a handler or a function. It logs a failure, unless the task was aborted. */
@@ -16,8 +14,5 @@ export function resultOfError(
   const text = describeError(error, origin);
   if (!task.isAborted) task.log(`${what} failed: ${text}`);
   const reason = encodeReason(text, error instanceof DetailedError ? error.detail : undefined);
-  const retryAfter = error instanceof RetryError ? error.after : undefined;
-  if (retryAfter === undefined || task.host.hasFeature(release05)) return { verdict: 'failed', reason, retryAfter };
-  warnAt(task.siteOf(origin), `the delay of \`retry\` is ignored, because ${lackOf(release05)}`);
-  return { verdict: 'failed', reason };
+  return { verdict: 'failed', reason, retryAfter: error instanceof RetryError ? error.after : undefined };
 }

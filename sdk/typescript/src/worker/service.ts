@@ -67,10 +67,6 @@ export class Service {
     }
   }
 
-  get hasOutputs(): boolean {
-    return [...this.#kinds.values()].some(kind => 'outputs' in kind && !kind.outputs.isEmpty);
-  }
-
   kindOf(actor: string): DefinedKind | undefined {
     return this.#kinds.get(actor.slice(0, actor.indexOf('/')));
   }

@@ -16,7 +16,6 @@ export interface TaskHost extends Strictness {
   readonly hooks: Hooks | undefined;
   /** Gives a handler a context of its own, which is derived from that of `serve`. */
   readonly isolate: Isolate;
-  hasFeature(feature: string): boolean;
   send(item: Item): void;
   /** Returns false if the node may have given up on this connection. No function may start then. */
   mayStartFunction(): boolean;

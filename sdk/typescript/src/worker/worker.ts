@@ -5,7 +5,7 @@ import { checkInteger, checkNoOthers } from '../arguments.js';
 import type { Isolate } from '../async-context.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { realEnvironment } from '../environment.js';
-import { PosthornError } from '../errors.js';
+import type { PosthornError } from '../errors.js';
 import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
@@ -13,7 +13,7 @@ import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
 import { isStrict } from '../strict.js';
 import { Warnings } from '../warnings.js';
-import { explainRefusal, features, lackOf, live } from '../wire/features.js';
+import { features } from '../wire/handshake.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
 import type { Transport } from '../wire/transport.js';
 import { ActivityKind } from '../workflows/activity-kind.js';
@@ -167,13 +167,7 @@ export class Worker {
     else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
   }
 
-  #onWelcome({ bodyMax, debug, features: known }: Welcome): void {
-    // An older node ignores the outputs of a manifest.
-    if (this.service.hasOutputs && !known?.includes(live)) {
-      this.#lost(new PosthornError('refused', `the service has outputs, but ${lackOf(live)}`), true);
-      void this.transport.close();
-      return;
-    }
+  #onWelcome({ bodyMax, debug }: Welcome): void {
     this.#hangPolicy.isWatched = !debug;
     // A grant counts only on its own connection, so a task that outlives it sends nothing.
     const host: TaskHost = {
@@ -184,7 +178,6 @@ export class Worker {
       strict: this.strict,
       hooks: this.#hooks,
       isolate: this.#isolate,
-      hasFeature: feature => known?.includes(feature) ?? false,
       warn: (kind, text) => this.warn(kind, text),
       send: item => {
         if (this.#host === host) this.transport.send(item);
@@ -198,7 +191,7 @@ export class Worker {
       },
     };
     this.#host = host;
-    this.#warnings.onConnection(known?.includes('warnings') ? host.send : undefined);
+    this.#warnings.onConnection(host.send);
     serving.publish({ service: this.service.name, release: this.service.release });
     this.#starting?.resolve();
     this.#starting = undefined;
@@ -238,7 +231,7 @@ export class Worker {
 
   #lost(error: PosthornError, isFinal: boolean): void {
     this.#abandonTasks(`the connection was lost: ${error.message}`);
-    if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(explainRefusal(error));
+    if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(error);
   }
 
   #abandonTasks(reason: string): void {

@@ -12,7 +12,6 @@ import {
   withDeepStack,
   withLine,
 } from '../source-lines.js';
-import { lackOf, release05 } from '../wire/features.js';
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
@@ -601,10 +600,6 @@ export class Execution implements Recipient {
     this.#checkWithdrawals();
     const repeated = this.#cursor.passed?.repeatedBy(spec);
     if (repeated) this.#mismatch(repeated, 'would repeat it as a later step');
-    if ((spec.delay || spec.detached) && !this.host.hasFeature(release05)) {
-      const what = spec.delay ? 'sends with a delay' : 'starts a detached child';
-      this.stop(withLine(`its code ${what}, but ${lackOf(release05)}`, lineOfCaller(withDeepStack(() => new Error()))));
-    }
     if (this.stepCount === stepsMax) this.stop(`it has ${stepsMax} steps: use continueAsNew to bound its history`);
     this.guard(() => checkSize(spec.body ?? '', this.host.bodyMax, 'the value'));
   }

@@ -16,6 +16,7 @@ export class Heartbeats {
   add(progress: unknown): void {
     const { item, signal, hasEnded } = this.task;
     if (hasEnded) return;
+    // A cluster of 0.5.0 omits the field in its first seconds, and would close the connection at a heartbeat.
     if (item.heartbeatTimeout === undefined)
       throw new Error('heartbeats are not available until all nodes of the cluster are upgraded');
     signal.throwIfAborted();

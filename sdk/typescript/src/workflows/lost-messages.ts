@@ -1,7 +1,6 @@
 // Reports the signals and updates that the losers of races still hold when the code has ended.
 
 import { lineOfCaller, type UserFunction } from '../source-lines.js';
-import { release05 } from '../wire/features.js';
 import { fingerprintOf } from './closure-fingerprint.js';
 import { Execution } from './execution.js';
 import type { Entry, StepSpec } from './history.js';
@@ -63,8 +62,8 @@ class ObservedReplay extends Execution {
 }
 
 /** Returns the losses of code that has ended, apart from the signals that go to the new history. */
-export function lossesOf({ races, ending, host }: Execution): Loss[] {
-  const passesOn = ending?.verdict === 'continued' && host.hasFeature(release05);
+export function lossesOf({ races, ending }: Execution): Loss[] {
+  const passesOn = ending?.verdict === 'continued';
   return races?.losses.filter(({ wait, isWrapped }) => isWrapped || !passesOn || wait.spec.kind !== 'signal') ?? [];
 }
 

@@ -1,6 +1,5 @@
 import { type DeclaredOutputs, encodeOutputValue, type Output } from '../output.js';
 import { Pending } from '../pending.js';
-import { lackOf, live } from '../wire/features.js';
 import type { Task } from '../worker/task.js';
 
 interface Unsent {
@@ -34,7 +33,6 @@ export class OutputWriter {
 
   write(output: Output, given: unknown): Promise<void> {
     const { task, declared } = this;
-    if (!task.host.hasFeature(live)) throw new Error(`the code writes to an output, but ${lackOf(live)}`);
     const site = task.siteOf(this.definedAt);
     const json = declared ? declared.encode(output, given, site) : encodeOutputValue(output, given, site);
     if (task.isAborted) this.close(task.signal.reason);

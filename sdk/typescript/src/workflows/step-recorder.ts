@@ -10,7 +10,6 @@ import type { Output } from '../output.js';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, type UserFunction, withDeepStack, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
-import { lackOf, release05 } from '../wire/features.js';
 import { answerAll } from './answers.js';
 import { type Attributes, checkAttributes } from './attributes.js';
 import { CleanUp } from './clean-up.js';
@@ -234,10 +233,6 @@ export class StepRecorder implements WorkflowContext {
       checkNextInput(execution, execution.program.schema, body);
       execution.finish({ verdict: 'continued', body });
       execution.continuedAt = withDeepStack(() => new Error());
-      if (execution.unawaited.unreadSignals && !execution.host.hasFeature(release05)) {
-        const text = 'its code has not read a signal that a step has taken. It cannot go to the new history';
-        execution.refuse(`${text}, because ${lackOf(release05)}`, lineOfCaller());
-      }
     }
     // The run is over, so this step is not recorded, and never ends.
     return execution.continuation() ?? new Wait(execution, { kind: 'sleep' });

@@ -29,7 +29,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
   #hasStarted = false;
   /** The deadline of a sleep, signal or update. */
   #due: number | undefined;
-  /** The deadline by the rules of version 0.4. A node of that version does not record `due`. */
+  /** The deadline by the rules of version 0.4. Histories of that version lack `due`. */
   #dueByOldRules: number | undefined;
   /** The time from which its end counts, and the position of the execution then. */
   #endedAt: { time: number; index: number; stepCount: number } | undefined;
