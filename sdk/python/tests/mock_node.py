@@ -11,6 +11,8 @@ import websockets
 from posthorn._wire.frames import FrameWriter, parse_frame
 from posthorn._wire.items import Item
 
+WELCOME: Item = {"t": "welcome", "features": ["release-0.5"], "frameMax": 100_000, "bodyMax": 10_000, "silenceMax": 0}
+
 
 class MockConnection:
     def __init__(self, socket: Any, hello: Item) -> None:
@@ -28,7 +30,7 @@ class MockConnection:
         await self._socket.send(frames[0])
 
     async def welcome(self, **fields: object) -> None:
-        await self.send({"t": "welcome", "frameMax": 100_000, "bodyMax": 10_000, "silenceMax": 0, **fields})
+        await self.send(WELCOME | fields)
 
     async def close(self) -> None:
         await self.send({"t": "error", "text": "the node is stopping", "retry": True})

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import posthorn
-from posthorn._wire.items import FEATURES, without_none
+from posthorn._wire.items import without_none
 from posthorn._wire.silence import Silence
 from posthorn._worker.dispatcher import Dispatcher
 from posthorn._workflows.cache import ExecutionCache
@@ -39,7 +39,7 @@ class ScriptedTransport:
         self.welcome()
 
     def welcome(self, **fields):
-        self.push({"t": "welcome", "features": FEATURES, "bodyMax": 100_000, **fields})
+        self.push({"t": "welcome", "bodyMax": 100_000, **fields})
 
     def send(self, item):
         self.sent.put_nowait(with_bodies(without_none(item), lambda index: json.loads(item["b"][index])))
@@ -76,7 +76,7 @@ class ScriptedRun:
             self._loop.close()
 
     def items(self, answer=None, **fields):
-        """Runs a task to its end, and returns its items except for the reads."""
+        """Runs a task to its end, and returns its items except for reads and warnings."""
         return self._loop.run_until_complete(asyncio.wait_for(self._run(answer, fields), 60))
 
     def one(self, answer=None, **fields):
@@ -123,7 +123,7 @@ class ScriptedRun:
             item = await self._transport.sent.get()
             if item["t"] == "read":
                 self._transport.push({"t": "value", "grant": grant, "id": item["id"], **answer(item)})
-            else:
+            elif item["t"] != "warning":
                 items.append(item)
         return items
 

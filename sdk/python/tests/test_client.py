@@ -13,7 +13,6 @@ from posthorn._client import jobs, limits, schedules, stored_actors
 from posthorn._client.calls import Call, CallLimits, Calls
 from posthorn._client.deduplication import Deduplication
 from posthorn._environment import REAL_ENVIRONMENT
-from posthorn._wire.items import DEADLINES, FEATURES, LIVE
 from posthorn.testing import AsyncTestNode, TestNode
 from posthorn.testing._clock import VirtualClock
 
@@ -31,13 +30,13 @@ class Script:
     def open(self, hello, receiver):
         self.welcome()
 
-    def welcome(self, features=FEATURES, **fields):
-        self.calls.receive({"t": "welcome", "features": features, "bodyMax": 1000, **fields})
+    def welcome(self, **fields):
+        self.calls.receive({"t": "welcome", "bodyMax": 1000, **fields})
 
     def reconnect(self, **fields):
         self.calls.lost(posthorn.UnavailableError("lost"), False)
         self.sent.clear()
-        self.welcome([*FEATURES, LIVE], **fields)
+        self.welcome(**fields)
 
     def start(self, nature="change", timeout=60_000, **fields):
         reply = Future()
@@ -122,9 +121,6 @@ def test_open_calls_are_limited_and_an_abandoned_one_counts_until_its_reply():
 def test_a_call_that_the_node_cannot_take_is_not_sent():
     node = Script()
     assert isinstance(node.start(b=[b"x" * 1001]).exception(0), posthorn.TooLargeError)
-    node.welcome(features=[])
-    with pytest.raises(posthorn.RefusedError, match="upgrade posthornd"):
-        node.start(type="posthorn.start").result(0)
     assert node.sent == []
 
 
@@ -257,14 +253,13 @@ def test_a_timeout_has_the_reason_that_the_node_has_given():
 
 def test_a_repeated_call_has_the_rest_of_its_deadline_and_is_not_reported_as_unhandled():
     node = Script()
-    node.open = lambda hello, receiver: node.welcome([DEADLINES])
     once, twice = Future(), Future()
     for reply in (once, twice):
         node.calls.start(Call({"do": "request", "to": "echo/1", "b": [b"1"]}, "change", 60_000, 500), reply)
     node.reply(1, type="posthorn.dropped")
     node.calls.lost(posthorn.UnavailableError("lost"), False)
     node.tick(800)
-    node.welcome([DEADLINES])
+    node.welcome()
     node.reply(2, type="posthorn.dropped")
     assert [one["deadline"] for one in node.sent] == [500, 500, 0]
     assert [type(one.exception()) for one in (once, twice)] == [posthorn.DroppedError, posthorn.CallTimeoutError]
@@ -293,10 +288,8 @@ def test_only_watches_and_reads_are_repeated_as_another_user():
     node.reconnect(account="anna")
     for verb in ("watch", "read"):
         node.start("query", do=verb)
-    # An old node sends no account.
-    for fields in ({}, {"account": "anna"}, {}):
-        node.reconnect(**fields)
-        assert len(node.sent) == 3
+    node.reconnect(account="anna")
+    assert len(node.sent) == 3
     node.calls.lost(posthorn.UnavailableError("lost"), False)
     unsent = node.start(do="send")
     node.reconnect(account="bob")
@@ -308,13 +301,6 @@ def test_only_watches_and_reads_are_repeated_as_another_user():
     node.reconnect(account="bob")
     node.reply(5, type="posthorn.done")
     assert later.result(0)["type"] == "posthorn.done"
-
-
-def test_a_node_without_deadlines_gets_no_call_that_has_one():
-    node, reply = Script(), Future()
-    node.calls.start(Call({"do": "request", "to": "echo/1", "b": [b"1"]}, "change", 60_000, 500), reply)
-    assert isinstance(reply.exception(), posthorn.RefusedError)
-    assert node.sent == []
 
 
 def test_a_call_that_has_not_begun_by_its_deadline_is_dropped(posthorn_node):

@@ -8,7 +8,6 @@ import pytest
 
 import posthorn
 from posthorn import WorkflowContext
-from posthorn._wire.items import FEATURES, RELEASE_0_5
 from scripted_run import line_of
 
 line = partial(line_of, __file__)
@@ -74,12 +73,7 @@ def test_the_signal_of_a_loser_goes_to_the_new_history_unless_it_is_read(
             await second
         w.continue_as_new()
 
-    def play(*features: str) -> Any:
-        run = scripted_run(code, strict=True)
-        run.welcome(features=[*FEATURES, *features])
-        run.start()
-        return [run.end(number, since=1000) for number in (1, 2, 3)][-1]
-
-    result = play(RELEASE_0_5)
+    run = scripted_run(code, strict=True)
+    run.start()
+    result = [run.end(number, since=1000) for number in (1, 2, 3)][-1]
     assert (result["verdict"], result.get("unread")) == ("continued", unread)
-    assert play()["verdict"] == ("stopped" if unread else "continued")

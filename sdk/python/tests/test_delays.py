@@ -1,12 +1,10 @@
 """Delayed sends and starts, and detached children. The shared scenarios have their ordinary uses."""
 
-import asyncio
 from datetime import timedelta
 
 import pytest
 
 import posthorn
-from mock_node import mock_node
 
 wake = posthorn.Signal("wake_up")
 rename = posthorn.Update("rename_run")
@@ -61,28 +59,6 @@ def test_an_invalid_delay_is_refused(delay):
         posthorn.AsyncClient().with_options(delay=delay)
 
 
-def test_a_client_sends_nothing_early_to_an_old_node():
-    async def main():
-        async with mock_node() as node:
-            client = posthorn.AsyncClient(url=node.url)
-            later = client.with_options(delay=5)
-            calls = asyncio.gather(later.send(Bell.ring, "1"), later.start(nap, "1"), return_exceptions=True)
-            connection = await node.accept()
-            await connection.welcome(features=["workflow-controls"])
-            errors = await calls
-            await client.close()
-            assert await connection.items.get() == {"t": "closed"}
-            return [(type(error), str(error)) for error in errors]
-
-    refusal = posthorn.RefusedError, "the node lacks the feature 'release-0.5': upgrade posthornd"
-    assert asyncio.run(main()) == [refusal] * 2
-
-
-def test_a_turn_fails_on_an_old_node(scripted_run):
-    result = scripted_run(print, Bell).one(do="turns", actor="bell/1", messages=[{"type": "ring", "body": {}}])
-    assert result["verdict"] == "failed" and "release-0.5" in result["reason"]
-
-
 async def delayed(w):
     w.with_options(delay=5).send("audit", "rung")
     w.with_options(delay=0).send("audit", "rung")
@@ -94,11 +70,8 @@ async def detached(w):
 
 
 @pytest.mark.parametrize(("code", "field", "value"), [(delayed, "delay", 5000), (detached, "detached", True)])
-def test_a_run_stops_on_an_old_node_but_replays_there(scripted_run, code, field, value):
+def test_a_run_records_the_option_and_replays_a_history_without_it(scripted_run, code, field, value):
     run = scripted_run(code, strict=True)
-    result = run.start()
-    assert (result["verdict"], result["entries"]) == ("stopped", []) and "release-0.5" in result["reason"]
-    run.welcome(features=["release-0.5"])
     result = run.start()
     assert (result["verdict"], [entry.get(field) for entry in result["entries"][:2]]) == ("done", [value, None])
     without_option = [{name: one for name, one in entry.items() if name != field} for entry in run.history]
@@ -111,7 +84,6 @@ def test_the_failure_of_a_detached_child_need_not_be_read(scripted_run):
         await w.sleep(1)
 
     run = scripted_run(code, strict=True)
-    run.welcome(features=["release-0.5"])
     run.start()
     run.end(1, end="failed", reason="no")
     assert run.end(2)["verdict"] == "done"

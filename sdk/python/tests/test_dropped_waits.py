@@ -45,7 +45,6 @@ def test_it_stops_a_strict_run_before_the_next_step_and_any_other_warns(
 ) -> None:
     line = line_of(__file__, code.__name__)
     lenient = scripted_run(code, strict=False)
-    lenient.welcome(features=[])
     assert words(lenient.start())[-1] == "function pay"
     assert "add `await`" in caplog.text and line in caplog.text
     run = scripted_run(code, strict=True)
@@ -62,7 +61,6 @@ def test_a_history_of_version_0_4_only_warns(scripted_run: Any, caplog: Any) -> 
         await pause
 
     run = scripted_run(sleep, strict=True)
-    run.welcome(features=[])
     _, *entries = scripted_run(awaiting_later).history_after()
     assert run.start([BEGUN, *entries])["verdict"] == "waiting"
     assert "add `await`" in caplog.text

@@ -159,16 +159,12 @@ def test_a_client_error_that_a_step_lets_pass_is_retried_and_keeps_its_detail(po
 
 
 @pytest.mark.parametrize(("after", "sent"), [(None, None), (-5, 1), (0, 1), (timedelta(hours=1), 3_600_000)])
-def test_a_retry_names_its_delay_and_warns_once_if_the_node_ignores_it(scripted_run, caplog, after, sent):
+def test_a_retry_names_its_delay(scripted_run, after, sent):
     def busy() -> None:
         raise posthorn.Retry("busy", after=after, code="busy")
 
     run = scripted_run(lambda w: w.step(busy), check_replay=False)
     run.start()
-    results = [run.one(do="step", step=1, history=run.history) for _ in range(2)]
-    assert all("retryAfter" not in result for result in results)
-    assert caplog.text.count("the delay of posthorn.Retry is ignored") == (after is not None)
-    run.welcome(features=["release-0.5"])
     result = run.one(do="step", step=1, history=run.history)
     assert (result["verdict"], result.get("retryAfter")) == ("failed", sent)
     assert result["reason"].startswith("error-code=busy | Retry: busy\n    at ")

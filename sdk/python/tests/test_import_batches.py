@@ -37,7 +37,7 @@ class Import:
 
     async def __aenter__(self):
         self._link = await self._node.accept()
-        await self._link.welcome(features=["workflow-controls", "release-0.5"])
+        await self._link.welcome()
         return self
 
     async def __aexit__(self, *exception):

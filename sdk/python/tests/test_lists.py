@@ -1,13 +1,11 @@
 """Sorted lists, and the revisions and tombstones of the change feed."""
 
-import asyncio
 from datetime import UTC, date, datetime
 from decimal import Decimal
 
 import pytest
 
 import posthorn
-from mock_node import mock_node
 from posthorn import ActorRow, ListEntry
 
 
@@ -165,24 +163,3 @@ def test_the_feed_has_revisions_and_tombstones_and_can_be_sent_again(node):
     first, again = (one for one in changes if one.headers["x-actor"] == "order/b")
     assert first.body == again.body
     assert first.headers["x-revision"] < again.headers["x-revision"]
-
-
-def test_an_old_node_is_named_as_the_cause():
-    async def main():
-        async with mock_node() as node:
-            start = asyncio.create_task(posthorn.Worker("shop", [Order], url=node.url).start())
-            text = "the kind 'order' is invalid: '%of_customer' cannot be the name of an index: use 1 to 32 ASCII"
-            await (await node.accept()).send({"t": "error", "text": text, "retry": False})
-            with pytest.raises(posthorn.RefusedError, match="the list 'of_customer' needs a newer node"):
-                await start
-
-            client = posthorn.AsyncClient(url=node.url)
-            calls = [client.list(Order), client.count(Order), client.actors.get(Order, "a")]
-            errors = asyncio.gather(*calls, return_exceptions=True)
-            await (await node.accept()).welcome(features=["workflow-controls"])
-            assert {str(error) for error in await errors} == {
-                "the node lacks the feature 'release-0.5': upgrade posthornd"
-            }
-            await client.close()
-
-    asyncio.run(main())

@@ -8,10 +8,9 @@ import pytest
 
 import posthorn
 from mock_node import mock_node
-from posthorn._wire.items import FEATURES
 
 text = posthorn.Output("text", str)
-WELCOME = {"features": [*FEATURES, "live"], "bodyMax": 16 << 20, "frameMax": 64 << 20}
+WELCOME = {"bodyMax": 16 << 20, "frameMax": 64 << 20}
 
 
 @asynccontextmanager
@@ -141,17 +140,18 @@ def test_an_async_function_must_not_use_the_blocking_write():
     asyncio.run(main())
 
 
-def test_a_worker_with_outputs_refuses_an_old_node():
+def test_the_manifest_has_the_schemas_of_outputs():
     @posthorn.actor("log", outputs=[text])
     class Log: ...
 
     async def main():
         async with mock_node() as node:
-            started = asyncio.create_task(posthorn.Worker("test", [Log], url=node.url, release="1").start())
+            worker = posthorn.Worker("test", [Log], url=node.url, release="1")
+            started = asyncio.create_task(worker.start())
             link = await node.accept()
             assert json.loads(link.hello["b"][0])["kinds"][0]["outputs"] == {"text": {"schema": {"type": "string"}}}
-            await link.welcome(features=FEATURES)
-            with pytest.raises(posthorn.RefusedError, match=r"the kind 'log' has outputs, but .* upgrade posthornd"):
-                await started
+            await link.welcome()
+            await started
+            await worker.close()
 
     asyncio.run(main())

@@ -10,16 +10,14 @@ import pytest
 import posthorn
 from mock_node import mock_node
 
-FEATURES = ["workflow-controls", "live"]
-
 
 @asynccontextmanager
-async def connected(features=FEATURES):
+async def connected():
     async with mock_node() as node:
         client = posthorn.AsyncClient(url=node.url)
         connecting = asyncio.create_task(client.connect())
         link = await node.accept()
-        await link.welcome(features=features)
+        await link.welcome()
         await connecting
         try:
             yield client, link, node
@@ -55,7 +53,7 @@ def test_a_watch_repeats_its_poll_at_its_cursor_and_is_stale_meanwhile(monkeypat
             await link.close()
             link = await node.accept()
             assert watch.is_stale
-            await link.welcome(features=FEATURES)
+            await link.welcome()
             assert (await reply(link, b"2", cursor="d"))["after"] == "c"
             assert (await second, watch.is_stale) == (2, False)
 
@@ -88,7 +86,7 @@ def test_another_thread_closes_a_blocking_watch():
             watch = client.watch("board/1", "total")
             results = asyncio.ensure_future(asyncio.to_thread(list, watch))
             link = await node.accept()
-            await link.welcome(features=FEATURES)
+            await link.welcome()
             await reply(link, b"1", cursor="a")
             poll = await link.items.get()
             watch.close()
@@ -135,20 +133,6 @@ def test_an_overloaded_call_fails_unless_an_earlier_copy_may_have_been_handled(m
                 await reply(link, error=error, text="later")
             await reply(link, b"1")
             assert await call == 1
-
-    asyncio.run(main())
-
-
-def test_an_old_node_is_not_asked():
-    async def main():
-        async with connected(["workflow-controls"]) as (client, _, _):
-            for call in (
-                anext(client.watch("board/1", "total")),
-                anext(client.read("board", "1", "text")),
-                client.tokens.create("anna", allow=[posthorn.allow("board", "1", handlers=["total"])]),
-            ):
-                with pytest.raises(posthorn.RefusedError, match="'live': upgrade posthornd"):
-                    await call
 
     asyncio.run(main())
 

@@ -262,21 +262,16 @@ def test_the_command_checks_the_states_of_a_node_or_a_file(real_node, tmp_path):
     assert (code, text.startswith(f"{NO_RUNS}states were not checked: ")) == (0, True), text
 
 
-@pytest.mark.parametrize(
-    ("source", "features", "code"),
-    [(RENAMED, [], 0), (ONLY_ACTORS, [], 1), (RENAMED, ["release-0.5"], 0)],
-    ids=["workflows", "only actors", "an old member"],
-)
-def test_an_old_node_does_not_change_the_exit_code(tmp_path, source, features, code):
-    refusal = {"error": "invalid", "text": "this is not available until all members of the cluster are upgraded"}
+@pytest.mark.parametrize(("source", "code"), [(RENAMED, 0), (ONLY_ACTORS, 1)], ids=["workflows", "only actors"])
+def test_a_forbidden_export_does_not_change_the_exit_code(tmp_path, source, code):
+    refusal = {"error": "forbidden", "text": "no tag"}
 
     async def main():
         async with mock_node() as node:
             ended = asyncio.create_task(asyncio.to_thread(check, tmp_path, node.url, source))
             connection = await node.accept()
-            await connection.welcome(features=["workflow-controls", *features])
+            await connection.welcome()
             while (call := await connection.items.get())["t"] == "call":
-                assert call["do"] == "find" or features
                 fields = {"names": []} if call["do"] == "find" else refusal
                 await connection.send({"t": "reply", "id": call["id"], **fields})
             return await ended

@@ -217,7 +217,7 @@ def test_only_unavailable_lines_are_sent_again():
             client = posthorn.AsyncClient(url=node.url)
             report = asyncio.create_task(client.actors.import_([line(1), line(2), line(3)]))
             connection = await node.accept()
-            await connection.welcome(features=["workflow-controls", "release-0.5"])
+            await connection.welcome()
             for ids, outcomes in ((1, 2, 3), ("created", "unavailable", "skipped")), ((2,), ("forbidden",)):
                 call = await connection.items.get()
                 assert json.loads(call["b"][0])["lines"] == list(map(line, ids))

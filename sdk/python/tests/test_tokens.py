@@ -83,7 +83,7 @@ def test_a_function_that_hangs_blocks_neither_the_loop_nor_later_calls_nor_the_e
 
 
 @pytest.mark.parametrize(("welcome", "token"), [({}, lambda: "new"), ({"tokenExpiresIn": 0}, "static")])
-def test_nothing_is_renewed_for_an_old_node_or_a_static_token(welcome: dict[str, int], token: object) -> None:
+def test_nothing_is_renewed_for_a_token_that_never_expires_or_is_static(welcome: dict[str, int], token: object) -> None:
     async def main() -> None:
         async with serving(welcome, token=token):
             assert not [task for task in asyncio.all_tasks() if "TokenRenewal" in task.get_coro().__qualname__]

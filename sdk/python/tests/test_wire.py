@@ -11,13 +11,15 @@ from socket import AF_INET, SOCK_STREAM, create_connection, create_server
 import pytest
 import websockets
 
+import posthorn
+from mock_node import mock_node
 from posthorn import RefusedError, TooLargeError, UnavailableError
 from posthorn._wire.addresses import open_socket
 from posthorn._wire.frames import FrameWriter, parse_frame
 from posthorn._wire.settings import first_attempt_of, login_of, urls_of
 from posthorn._wire.socket_transport import SocketTransport
 
-WELCOME = {"t": "welcome", "frameMax": 10_000, "bodyMax": 1000, "silenceMax": 0}
+WELCOME = {"t": "welcome", "features": ["release-0.5"], "frameMax": 10_000, "bodyMax": 1000, "silenceMax": 0}
 
 
 def frame_of(*items):
@@ -141,6 +143,26 @@ def test_a_transport_reconnects_with_a_new_token_until_it_is_refused(caplog):
     caplog.set_level(logging.DEBUG)
     asyncio.run(main())
     assert "trying again" in caplog.text and "secret" not in caplog.text and "BINARY" not in caplog.text
+
+
+@pytest.mark.parametrize("is_worker", [False, True], ids=["client", "worker"])
+def test_a_node_older_than_0_5_0_is_refused(is_worker: bool) -> None:
+    @posthorn.actor("counter")
+    class Counter: ...
+
+    async def main() -> None:
+        async with mock_node() as node:
+            if is_worker:
+                started = asyncio.create_task(posthorn.Worker("shop", [Counter], url=node.url, release="1").start())
+            else:
+                started = asyncio.create_task(posthorn.AsyncClient(url=node.url).send("audit", "sold"))
+            link = await node.accept()
+            await link.welcome(features=["workflow-controls", "activities", "capnp-kinds", "deadlines"])
+            with pytest.raises(RefusedError, match=r"^the node is older than 0\.5\.0: upgrade posthornd$"):
+                await started
+            assert await link.items.get() == {"t": "closed"}
+
+    asyncio.run(main())
 
 
 def test_fragments_are_joined_and_closing_sends_what_is_queued():

@@ -114,12 +114,11 @@ async def test_the_time_of_a_turn_is_that_of_its_start(script):
 
 
 @scripted
-async def test_only_a_node_with_the_feature_gets_the_warnings(script):
+async def test_each_connection_gets_the_warnings(script):
     script.worker.warn("a", "unsafe")
-    script.begin(int)
-    assert await script.names(1) == ["result"]
+    assert await script.names(1) == ["warning"]
     for _ in range(2):
-        script.worker.receive({"t": "welcome", "bodyMax": 10_000, "features": ["warnings"]})
+        script.worker.receive({"t": "welcome", "bodyMax": 10_000})
         assert script.items.get_nowait().items() >= {"t": "warning", "kind": "a", "text": "unsafe"}.items()
 
 

@@ -198,6 +198,6 @@ class UnavailableError(PosthornError, ConnectionError):
 
 
 class RefusedError(PosthornError):
-    """The node did not accept the login or the service, or is too old for the call."""
+    """The node did not accept the login or the service, or is older than 0.5.0."""
 
     code = "refused"

@@ -210,7 +210,7 @@ class ActorTask:
     def _report(self, at: int, error: BaseException, method: Method | None) -> Item:
         if not self._task.is_aborted:
             self._task.log(f"'{self._messages[at]['type'] if self._messages else 'index'}' failed", error)
-        return {"at": at, **failed_attempt(self._task, error, method and method.function)}
+        return {"at": at, **failed_attempt(error, method and method.function)}
 
     def _advance(self, fields: Item, ends_task: bool) -> tuple[Item, bool]:
         fields["at"] = self._at

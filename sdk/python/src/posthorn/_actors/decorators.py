@@ -70,10 +70,7 @@ def actor(
                 return self.count
     """
     checked = manifest_options(check_string(name, 'the name in @posthorn.actor("name")'), options, ActorOptions)
-    # A release that does not use the option must not depend on a node that knows it.
-    if checked.get("changesTombstones") is False:
-        del checked["changesTombstones"]
-    if "changesTombstones" in checked and not checked.get("changes"):
+    if checked.get("changesTombstones") and not checked.get("changes"):
         raise TypeError(f"the option 'changes_tombstones' of the kind '{name}' needs the option 'changes'")
 
     def define(cls: type[T]) -> type[T]:

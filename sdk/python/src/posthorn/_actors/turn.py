@@ -14,11 +14,11 @@ from .._kind import Message, message_json, publication
 from .._output import Output
 from .._reasons import encode_reason
 from .._user import User
-from .._wire.items import RELEASE_0_5, body_at, lacks_feature
+from .._wire.items import body_at
 from .._workflows.activity import Activity
 from .._workflows.messages import Signal
 from .._workflows.steps import message_entry
-from ..errors import RefusedError, detail_of
+from ..errors import detail_of
 from .answer import ask_id
 from .recorder import Recorder, current_recorder
 
@@ -77,8 +77,6 @@ class TurnSender:
             turn.send("audit", "sold", {"sku": "lamp"})
         """
         entry, _ = message_entry("send", target, args, kwargs)
-        if self._delay and RELEASE_0_5 not in self._recorder.task.host.features:
-            raise RefusedError(f"a send cannot have a delay, because {lacks_feature(RELEASE_0_5)}")
         self._recorder.record("send", entry.body, to=entry.name, type=entry.type, delay=self._delay)
 
 

@@ -44,7 +44,7 @@ class ActorsReport:
 
     Attributes:
         failure: The reason if the check could not be completed.
-        is_refused: The failure is that the node is too old for an export, or does not let the user export.
+        is_refused: The failure is that the node does not let the user export.
         other_count: The lines of a file that belong to other kinds, and so were not checked.
     """
 

@@ -11,13 +11,11 @@ from .._client.client import Client
 from .._kind import kind_of
 from .._source_lines import describe_error
 from .._strict import is_strict, own_strictness, strictness
-from ..errors import ExportError, ForbiddenError, NotFoundError, RefusedError
+from ..errors import ExportError, ForbiddenError, NotFoundError
 from .actors_report import ActorsReport, IgnoredField, KindReport
 
 # Keys that are data, but are read as a record's, would otherwise add a field for each actor.
 _IGNORED_FIELDS_MAX = 100
-# The node has no code for this refusal.
-_DURING_UPGRADE = "until all members of the cluster are upgraded"
 
 
 def check_actors(kinds: Iterable[object], source: Client | LineSource, *, strict: bool | None = None) -> ActorsReport:
@@ -40,7 +38,7 @@ def check_actors(kinds: Iterable[object], source: Client | LineSource, *, strict
         context.run(checker.run, source)
     except Exception as error:
         checker.report.failure = str(error)
-        checker.report.is_refused = isinstance(error, RefusedError | ForbiddenError) or _DURING_UPGRADE in str(error)
+        checker.report.is_refused = isinstance(error, ForbiddenError)
         checker.report.kinds = {name: kind for name, kind in checker.report.kinds.items() if kind.count}
     return checker.report
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from .._environment import Environment
-from .._wire.items import CONTROLS, DEADLINES, FEATURES, LIVE, RELEASE_0_5, Item, check_size, lacks_feature
+from .._wire.items import FEATURES, Item, check_size
 from .._wire.transport import Transport
-from ..errors import CallTimeoutError, ClosedError, DroppedError, OverloadedError, PosthornError, RefusedError
+from ..errors import CallTimeoutError, ClosedError, DroppedError, OverloadedError, PosthornError
 from .deduplication import Deduplication
 
 Nature: TypeAlias = Literal["query", "idempotent", "change"]
@@ -49,7 +49,6 @@ class Call:
     nature: Nature = "query"
     timeout: float = math.inf
     deadline: float = math.inf
-    is_delayed: bool = False
     reply: Reply | None = field(init=False, default=None)
     """It is None once the caller has stopped waiting."""
     id: int = field(init=False, default=0)
@@ -168,7 +167,7 @@ class Calls:
 
     def _on_account(self, account: str | None) -> None:
         """The node deduplicates by user, so it would handle a call again if another user repeated it."""
-        previous, self._account = self._account, account or self._account
+        previous, self._account = self._account, account
         if previous not in (None, self._account):
             for call in [call for call in self._open.values() if call.item and not call.is_poll]:
                 self._end(call, ClosedError("the user has changed at a reconnect; the call may still be handled"))
@@ -195,7 +194,6 @@ class Calls:
         try:
             if math.isfinite(call.begin_by):
                 call.item["deadline"] = max(math.ceil(call.begin_by - self._environment.now()), 0)
-            _check_features(call, self._welcome)
             check_size(call.body, self._welcome["bodyMax"], "the message")
             self._transport.send({"t": "call", "id": call.id, "within": self._within(call), **call.item})
             call.is_sent, call.is_interrupted = True, False
@@ -291,14 +289,3 @@ def _dropped_error(call: Call) -> PosthornError:
     if call.was_repeated:
         return _repetition_error(text)
     return DroppedError(f"{text}, so it was dropped and not handled")
-
-
-def _check_features(call: Call, welcome: Item) -> None:
-    item = call.item
-    needs_controls = item["do"] == "control" or item.get("type") in ("posthorn.start", "posthorn.reset")
-    needs_0_5 = call.is_delayed or (needs_controls and item.get("op", "").startswith("actors."))
-    needs_live = call.is_poll or "user" in item or item.get("op") == "tokens.create"
-    needs = (CONTROLS, needs_controls), (DEADLINES, "deadline" in item), (RELEASE_0_5, needs_0_5), (LIVE, needs_live)
-    for feature, is_needed in needs:
-        if is_needed and feature not in welcome.get("features", ()):
-            raise RefusedError(lacks_feature(feature))

@@ -70,12 +70,12 @@ class Requests:
         """Returns the body of the reply to `posthorn.start`, whose own body contains the policy and the delay."""
         delay = delay_of(self.options.get("delay"))
         item = self._item("request", run, start_message(input, self.options.get("reuse"), delay, signal), "change")
-        return body_of(await self.with_options(reuse=None, delay=None).make(item, "change", is_delayed=bool(delay)))
+        return body_of(await self.with_options(reuse=None, delay=None).make(item, "change"))
 
     async def send(self, to: str, message: Message, nature: Nature) -> None:
         item = self._item("send", to, message, nature)
         item["delay"] = delay_of(self.options.get("delay"))
-        await self.make(item, nature, is_delayed=bool(item["delay"]))
+        await self.make(item, nature)
 
     async def control(self, op: str, nature: Nature, /, **arguments: object) -> Any:
         """Runs an operation on schedules, limits, searches, jobs or tokens."""
@@ -106,9 +106,9 @@ class Requests:
             after = page["next"]
         return entries
 
-    async def make(self, item: Item, nature: Nature, deadline: float = math.inf, is_delayed: bool = False) -> Item:
+    async def make(self, item: Item, nature: Nature, deadline: float = math.inf) -> Item:
         self._prepare(item, nature)
-        call = Call(item, nature, self.timeout, deadline, is_delayed)
+        call = Call(item, nature, self.timeout, deadline)
         if not self.channel.hooks or item["do"] not in ("request", "send", "publish"):
             return _checked(item, await self.channel.make(call))
         receiver, name = item.get("to") or item.get("exchange", ""), item.get("type") or item.get("routingKey", "")

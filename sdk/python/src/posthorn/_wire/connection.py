@@ -15,7 +15,7 @@ from websockets.uri import parse_uri
 from ..errors import ClosedError, PosthornError, RefusedError, UnavailableError
 from .addresses import open_socket
 from .frames import FrameWriter, parse_frame
-from .items import Item
+from .items import Item, check_node_version
 from .settings import Url
 from .silence import Silence, now
 
@@ -136,7 +136,7 @@ class Connection(asyncio.Protocol):
         except ValueError as error:
             self._fail(f"the node sent a malformed frame: {error}")
             return
-        for item in items:
+        for item in map(check_node_version, items):
             if item["t"] == "error":
                 self._fail(str(item.get("text")), RefusedError if item.get("retry") is False else UnavailableError)
             elif item["t"] == "welcome" and self._reason is None:

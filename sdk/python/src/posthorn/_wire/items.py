@@ -10,19 +10,15 @@ Item: TypeAlias = dict[str, Any]
 A frame omits the item's own fields that are `None`. In nested objects, `None` is sent as `null`.
 """
 
-CONTROLS = "workflow-controls"
-DEADLINES = "deadlines"
-ACTIVITIES = "activities"
-WARNINGS = "warnings"
-RELEASE_0_5 = "release-0.5"
-"""Covers delays, detached children, `retryAfter`, lists and the operations on stored state."""
-LIVE = "live"
-"""Covers the users of calls, call tokens, watches and outputs."""
-FEATURES = [CONTROLS, ACTIVITIES, "wait-reasons"]
+FEATURES = ["workflow-controls", "activities", "wait-reasons"]
+"""The features of the protocol that this package names in its `hello`."""
 
 
-def lacks_feature(feature: str) -> str:
-    return f"the node lacks the feature '{feature}': upgrade posthornd"
+def check_node_version(item: Item) -> Item:
+    """Returns a final `error` in place of the `welcome` of a node that is too old, and any other item unchanged."""
+    if item["t"] != "welcome" or "release-0.5" in item.get("features", ()):
+        return item
+    return {"t": "error", "text": "the node is older than 0.5.0: upgrade posthornd", "retry": False}
 
 
 def body_at(item: Item, index: int | None) -> bytes | None:

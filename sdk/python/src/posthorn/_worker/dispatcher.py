@@ -2,8 +2,7 @@
 
 import asyncio
 import decimal
-import re
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar, cast
@@ -14,9 +13,9 @@ from .._hooks import workflow_hooks
 from .._kind import Kind
 from .._source_lines import describe_error
 from .._strict import Strictness, WarningLog, strictness
-from .._wire.items import FEATURES, LIVE, WARNINGS, Item, lacks_feature
+from .._wire.items import FEATURES, Item
 from .._wire.transport import Transport
-from ..errors import ClosedError, PosthornError, RefusedError
+from ..errors import ClosedError, PosthornError
 from .forgotten_work import watch_forgotten_work
 from .hang_policy import HangPolicy
 from .kept_results import KeptResults
@@ -26,9 +25,6 @@ from .task import Task, logger
 from .threads import Threads
 
 T = TypeVar("T")
-
-# A node without lists sees an index with an invalid name.
-_REFUSED_LIST = re.compile(r"'%([^']+)' cannot be the name of an index")
 
 
 class Dispatcher:
@@ -132,17 +128,12 @@ class Dispatcher:
     def lost(self, error: PosthornError, is_final: bool) -> None:
         self.abandon(f"the connection was lost: {error}")
         if is_final and self._closing is None:
-            self._error = _explained(error)
+            self._error = error
             self.begin_closing()
 
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
-        # An older node would ignore the outputs of the manifest.
-        writer = next((kind["name"] for kind in self.service.manifest["kinds"] if "outputs" in kind), None)
-        if writer and LIVE not in welcome.get("features", ()):
-            self.lost(RefusedError(f"the kind '{writer}' has outputs, but {lacks_feature(LIVE)}"), True)
-            return
-        self._session = _Session(self, self._threads, welcome["bodyMax"], welcome.get("features", ()))
+        self._session = _Session(self, self._threads, welcome["bodyMax"])
         self._send_warnings()
         self.hang_policy.silence = self._session.silence
         self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
@@ -218,10 +209,9 @@ class Dispatcher:
 class _Session:
     """The tasks of one connection. A grant counts only there, so a task that outlives it sends nothing."""
 
-    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int, features: Container[str]) -> None:
+    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int) -> None:
         self.body_max = body_max
         self.environment = worker.environment
-        self.features = features
         self.hang_policy = worker.hang_policy
         self.settings = worker.settings
         self.silence = worker.transport.silence
@@ -248,10 +238,9 @@ class _Session:
 
     def send_warnings(self, warnings: list[tuple[str, str]]) -> None:
         """Sends those that this connection has not carried yet."""
-        if WARNINGS in self.features:
-            for kind, text in warnings[self._warning_count :]:
-                self.send({"t": "warning", "kind": kind, "text": text})
-            self._warning_count = len(warnings)
+        for kind, text in warnings[self._warning_count :]:
+            self.send({"t": "warning", "kind": kind, "text": text})
+        self._warning_count = len(warnings)
 
     def keep(self, task: Task, result: Item) -> None:
         results = self._worker.sent_results if self._is_open else self._worker.lost_results
@@ -272,11 +261,6 @@ class _Session:
         for task in list(self.tasks.values()):
             task.abort(reason)
             self.ended(task)
-
-
-def _explained(error: PosthornError) -> PosthornError:
-    found = _REFUSED_LIST.search(str(error))
-    return RefusedError(f"the list '{found[1]}' needs a newer node: upgrade posthornd") if found else error
 
 
 def _fail(task: Task, error: Exception) -> None:

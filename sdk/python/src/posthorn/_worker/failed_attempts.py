@@ -3,20 +3,15 @@
 from .._duration import time_left
 from .._reasons import reason_of
 from .._source_lines import describe_error
-from .._wire.items import RELEASE_0_5, Item, lacks_feature
+from .._wire.items import Item
 from ..errors import Reject, Retry
-from .task import Task
 
 
-def failed_attempt(task: Task, error: BaseException, function: object) -> Item:
+def failed_attempt(error: BaseException, function: object) -> Item:
     """Returns the fields of the result. Any thread may call it."""
     fields: Item = {"verdict": "failed", "reason": reason_of(error, describe_error(error, function))}
     if isinstance(error, Retry) and error.after is not None:
-        if RELEASE_0_5 in task.host.features:
-            fields["retryAfter"] = max(time_left(error.after), 1)
-        else:
-            kind = task.item["actor"].partition("/")[0]
-            task.host.warn(kind, f"the delay of posthorn.Retry is ignored, because {lacks_feature(RELEASE_0_5)}")
+        fields["retryAfter"] = max(time_left(error.after), 1)
     return fields
 
 

@@ -5,7 +5,7 @@ import inspect
 import itertools
 import logging
 from collections import deque
-from collections.abc import Awaitable, Callable, Container, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Protocol, TypeVar
 
 from .._environment import Environment
@@ -32,7 +32,6 @@ class TaskHost(Protocol):
 
     body_max: int
     environment: Environment
-    features: Container[str]
     hang_policy: HangPolicy
     settings: WorkerSettings
     silence: Silence

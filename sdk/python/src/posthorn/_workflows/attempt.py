@@ -18,11 +18,11 @@ from .._reasons import reason_of
 from .._scope import current_scope, running
 from .._source_lines import line_of_function, with_line
 from .._strict import Strictness, current_strictness, strictness
-from .._wire.items import LIVE, Bodies, Item, body_at, lacks_feature
+from .._wire.items import Bodies, Item, body_at
 from .._worker.failed_attempts import deliberate_error, failed_attempt
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
-from ..errors import AbortedError, PosthornError, RefusedError, Reject, TooLargeError
+from ..errors import AbortedError, PosthornError, Reject, TooLargeError
 from .execution import Misuse
 from .heartbeats import Heartbeats
 from .output_writer import OutputWriter
@@ -155,8 +155,6 @@ class Attempt:
     def _add(self, output: Output[T], value: T) -> bool:
         outputs = self._call.outputs
         body = outputs.encode(output, value) if outputs else check_output(output)._encode(value)
-        if LIVE not in self._task.host.features:
-            raise RefusedError(f"an attempt cannot write, because {lacks_feature(LIVE)}")
         self._raise_if_aborted()
         return self._writer.add(output.name, body)
 
@@ -281,7 +279,7 @@ def _result_of_error(task: Task, call: Call, error: Exception, what: str) -> Ite
         return {"verdict": "rejected", "reason": reason_of(error, str(error) or "rejected")}
     if not task.is_aborted:
         task.log(f"{what} failed", error)
-    return failed_attempt(task, error, None if task.is_aborted else call.function)
+    return failed_attempt(error, None if task.is_aborted else call.function)
 
 
 def _result_of_value(task: Task, call: Call, work: ForgottenWork, value: object, what: str) -> Item:

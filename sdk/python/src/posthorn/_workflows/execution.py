@@ -19,7 +19,7 @@ from .._scope import running
 from .._source_lines import describe_error, line_of_function, with_line
 from .._strict import Strictness, current_strictness, strictness
 from .._user import parse_user
-from .._wire.items import RELEASE_0_5, check_size, lacks_feature
+from .._wire.items import check_size
 from .._worker.hang_policy import HangPolicy
 from .._worker.task import logger
 from ..errors import TooLargeError
@@ -97,7 +97,6 @@ class Execution:
         "may_log",
         "misuse",
         "name",
-        "node_is_old",
         "notes",
         "now",
         "progress",
@@ -148,8 +147,6 @@ class Execution:
         self.task_at = 0
         """The date at which the node has sent the current task."""
         self.traceparent: str | None = None
-        self.node_is_old = False
-        """The node of the current task would ignore a delay, and cancel a detached child."""
         self.signal_handlers: dict[str, object] = {}
         self.is_in_order = False
         """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
@@ -342,21 +339,14 @@ class Execution:
                 start.revision = self.revisions.get(start.revised_name) or None
             if self.cursor.is_replaying and self.cursor.has_next(start):
                 self.compare_digests(start, self.history[self.cursor.matched])
-            else:
-                self._check_new(start)
+            elif start.body:
+                check_size(start.body, self.body_max, "the value")
             return None if self.ending else self.cursor.start(start)
         except (Mismatch, TooLargeError) as error:
             self.stop_here(self._describe(error))
             return None
         finally:
             start.earlier_digests = None
-
-    def _check_new(self, start: Entry) -> None:
-        if start.body:
-            check_size(start.body, self.body_max, "the value")
-        if self.node_is_old and (start.delay or start.detached):
-            option = "delay" if start.delay else "detached"
-            self.stop_here(f"its code uses the option '{option}', but {lacks_feature(RELEASE_0_5)}")
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
         if recorded.digest == start.digest or not (recorded.digest and start.digest):

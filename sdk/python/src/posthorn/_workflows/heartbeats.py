@@ -29,6 +29,7 @@ class Heartbeats:
 
     def add(self, progress: object) -> None:
         task = self._task
+        # A cluster of 0.5.0 omits the field in its first seconds, and would close the connection at a heartbeat.
         if "heartbeatTimeout" not in task.item:
             raise RefusedError("heartbeats are not available until all nodes of the cluster are upgraded")
         bodies = Bodies(_PROGRESS_SIZE_MAX)

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
 from .._source_lines import describe_error
-from .._wire.items import RELEASE_0_5, Bodies, Item, without_none
+from .._wire.items import Bodies, Item, without_none
 from .._worker.task import Task
 from ..errors import TooLargeError
 from .cache import ExecutionCache
@@ -36,7 +36,6 @@ async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
         elif cached := cache.claim(item["actor"], item.get("previous")):
             execution, history = held.enter_context(cached), cached.history
             execution.task_at = item["now"]
-            execution.node_is_old = RELEASE_0_5 not in task.host.features
         else:
             task.miss()
             return
@@ -63,7 +62,6 @@ def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
         return
     known = len(execution.history) + 1
     execution.may_log = True
-    execution.node_is_old = RELEASE_0_5 not in task.host.features
     execution.deliver(event)
     execution.stop_if_stalled()
     _report(task, execution, known, event)
@@ -76,7 +74,6 @@ async def _replay(
     execution = held.enter_context(new_execution(workflow, task, [*history]))
     if earlier:
         execution.follow(earlier)
-    execution.node_is_old = RELEASE_0_5 not in task.host.features
     execution.may_log = not task.item.get("probe") and "event" not in task.item
     await execution.replay(lambda: task.is_aborted)
     return await _replay(workflow, task, history, held, execution) if execution.has_assumed_wrongly() else execution

@@ -75,7 +75,7 @@ class Wait(Step[Any]):
         self._hash = start.step
         # The recorded limit counts, since the code's may have changed after the node set its timer.
         has_deadline = recorded.kind == "sleep" or (recorded.within and recorded.kind in TIMED_KINDS)
-        # A node of version 0.4 drops `due`, so the rules of that version must not depend on it.
+        # Histories of version 0.4 lack `due`, so the rules of that version must not depend on it.
         self._limit_at = (recorded.until or execution.event_at + (recorded.within or 0)) if has_deadline else None
         self.due_at = (recorded.until or recorded.due or self._limit_at) if has_deadline else None
 

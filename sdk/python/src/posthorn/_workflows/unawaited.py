@@ -196,7 +196,8 @@ class Unawaited:
             if signal.holder:
                 is_lost = not getattr(signal.holder, "is_seen", True)
             elif self._has_continued and signal.start.kind == "signal":
-                is_lost = execution.node_is_old and not signal.is_seen
+                # The node passes this signal on to the new history.
+                is_lost = False
             else:
                 is_lost = not (signal.is_seen or signal.is_excused)
             if is_lost:

@@ -1,7 +1,7 @@
 """The transport to the simulated nodes."""
 
 from .._client.calls import RETRY_DELAY
-from .._wire.items import Item
+from .._wire.items import Item, check_node_version
 from .._wire.silence import Silence
 from .._wire.transport import Receiver
 from ..errors import RefusedError, UnavailableError
@@ -49,6 +49,7 @@ class PipeTransport:
             self._simulation.clock.after(delay, self._connect)
 
     def _receive(self, item: Item) -> None:
+        item = check_node_version(item)
         if item["t"] == "error":
             self.lose(item["text"], not item.get("retry"))
         elif self._receiver:
