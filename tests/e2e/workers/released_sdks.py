@@ -1,4 +1,4 @@
-"""The SDKs of each release work with this node, and the histories that they record replay in this tree's SDKs.
+"""The SDKs of the latest release work with this node, and the histories that any release records replay in this tree's SDKs.
 
 The released SDKs and their tests come from the git history. tests/scenarios/README.md explains the scripts.
 """
@@ -19,7 +19,8 @@ from subjects import ROOT
 from typescript_sdk import built_sdk, script
 from worker_client import caller
 
-RELEASES = ("33774bc7",)
+# 0.4.0 and 0.5.0. Their histories are stored data, so no release leaves this list.
+RELEASES = ("33774bc7", "4b591413")
 
 # These workers serve a release's scenario kinds, and print each step that they run. `count` starts at the number of the deploy.
 PYTHON_WORKER = """
@@ -81,17 +82,15 @@ def released_sdk(t: Any, commit: str, language: str) -> Path:
 
 
 def test_python_passes_its_own_tests(t: Any) -> None:
-    for commit in RELEASES:
-        output = run(t, released_sdk(t, commit, "python"), sys.executable, "-m", "pytest", "-q", "--basetemp=scratch",
-                     "tests/test_scenarios.py", "tests/test_real_client.py", "tests/test_real_actors.py")
-        require(re.search(r"^\d{3,} passed", output, re.MULTILINE), output)
+    output = run(t, released_sdk(t, RELEASES[-1], "python"), sys.executable, "-m", "pytest", "-q", "--basetemp=scratch",
+                 "tests/test_scenarios.py", "tests/test_real_client.py", "tests/test_real_actors.py")
+    require(re.search(r"^\d{3,} passed", output, re.MULTILINE), output)
 
 
 def test_typescript_passes_its_own_tests(t: Any) -> None:
-    for commit in RELEASES:
-        output = run(t, released_sdk(t, commit, "typescript"), "node", "--test", "--test-reporter=tap",
-                     "build/scenarios.test.js", "build/real-actors.test.js")
-        require(re.search(r"^# pass \d{3,}$", output, re.MULTILINE), output)
+    output = run(t, released_sdk(t, RELEASES[-1], "typescript"), "node", "--test", "--test-reporter=tap",
+                 "build/scenarios.test.js", "build/real-actors.test.js")
+    require(re.search(r"^# pass \d{3,}$", output, re.MULTILINE), output)
 
 
 def python_worker(t: Any, node: Any, released: Path, sdk: Path) -> script:
@@ -125,8 +124,6 @@ def start_runs(client: caller) -> None:
 
 def upgrade_with_open_runs(t: Any, older: OlderRelease | None, language: str, current: Path, worker_for: Callable[..., script]) -> None:
     """With `older`, the node of that release stores the histories."""
-    if older and older.is_before("0.4.0"):
-        raise skip("that release has no SDKs")
     for commit in RELEASES:
         released, node = released_sdk(t, commit, language), t.node(f"node-{commit}", start=False)
         node.binary = older.program if older else t.suite.posthornd
