@@ -5,9 +5,9 @@ usage: released_script.py COMMIT PREFIX            every answer has to hold what
        released_script.py COMMIT PREFIX --record   writes that file anew; PREFIX has the programs of that commit
        released_script.py --self-test              a lost field, another type and another status have to be found
 
-From 45b50b7f on, the script also asks for the help of each command, reads each route that can be read, and tries each other route as a
-user without rights. Of an answer, the exit code or status is kept, and the names and types of all fields of its JSON,
-or the options in its help. A later release may add to them.
+The script also asks for the help of each command, reads each route that can be read, and tries each route as a user without rights.
+Of an answer, the exit code or status is kept, and the names and types of all fields of its JSON, or the options in its help.
+A later release may add to them.
 """
 import base64
 import contextlib
@@ -167,7 +167,7 @@ def answers_of(prefix, folder, further):
 
     answers = {}
     with subprocess.Popen([f"{prefix}/bin/posthornd", "--data-dir", f"{folder}/data", "--amqp", f"127.0.0.1:{amqp}", "--http",
-                           f"127.0.0.1:{port}", "--log-level", "error", *(["--node-name", "mq"] if further else [])],
+                           f"127.0.0.1:{port}", "--log-level", "error", "--node-name", "mq"],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
         try:
             for step in WHILE_IT_RUNS + further:
@@ -175,9 +175,8 @@ def answers_of(prefix, folder, further):
                     answers.update([answer_to(step)])
         finally:
             node.terminate()
-    if further:
-        done = subprocess.run([f"{prefix}/bin/posthornd", "--help-all"], capture_output=True, text=True, timeout=60, check=False)
-        answers["posthornd --help-all"] = kept_of(done.returncode, done.stdout)
+    done = subprocess.run([f"{prefix}/bin/posthornd", "--help-all"], capture_output=True, text=True, timeout=60, check=False)
+    answers["posthornd --help-all"] = kept_of(done.returncode, done.stdout)
     answers["posthornd after SIGTERM"] = str(node.returncode)
     answers.update((f"afterwards: {name}", kept) for name, kept in map(answer_to, AFTERWARDS))
     return answers
@@ -211,9 +210,8 @@ def main(arguments):
     file = os.path.join(HERE, f"answers_of_{commit}.json")
 
     def play(commands):
-        further = [] if commit == "5f52802" else [*released_surface.requests(commit), *commands]
         with tempfile.TemporaryDirectory(prefix="posthorn-released-") as folder:
-            return answers_of(prefix, folder, further)
+            return answers_of(prefix, folder, [*released_surface.steps(commit), *commands])
 
     if arguments[2:]:
         answers = common_to([play(list(released_surface.help_commands(prefix))) for _ in range(RECORDINGS)])

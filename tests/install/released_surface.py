@@ -15,18 +15,30 @@ SETUP = [
     *(("PUT", f"/api/{kind}/all/cap", {"pattern": ".*", "definition": {"max-length": 9}}) for kind in ("policies", "operator-policies")),
     ("PUT", "/api/global-parameters/motto", {"value": "hello"}),
 ]
+MANIFEST = {"service": "sales", "release": "1", "kinds": [{"name": "sale", "type": "actor", "messages": {"add": {}}, "indexes": ["%paid"]}]}
+# These need a kind. It has no worker, and so no actors.
+WITH_A_KIND = [
+    ("POST", "/api/definitions", {"posthorn_services": [{"name": "sales", "current": "1", "releases": [{"manifest": MANIFEST}]}]}),
+    *(("GET", path) for path in ("/api/states/count?kind=sale", "/api/states/list?kind=sale", "/api/services/sales")),
+    *(("POST", f"/api/states/{verb}", {"prefix": "sale/"}) for verb in ("export", "migrate", "republish")),
+    ("POST", "/api/states/import", {"lines": ["{}"]}),
+    ("POST", "/api/tokens", {"subject": "anna", "allow": [{"kind": "sale", "id": "1", "handlers": ["add"]}]}),
+]
 NAMES = {"vhost": "all", "user": "guest", "queue": "orders", "exchange": "events", "source": "events", "kind": "q",
          "destination": "orders", "key": "k", "policy": "cap", "name": "motto", "node": "mq"}
 
 
-def requests(commit):
+def steps(commit):
     """The routes come from that commit's table. A route that is gone answers a user without rights with 404 or 405, not with 401."""
     table = subprocess.run(["git", "-C", ROOT, "show", f"{commit}:management/api/routes.cpp"], capture_output=True, text=True,
                            check=True).stdout
     yield from SETUP
     for method, pattern in re.findall(r'^\s*\{"([A-Z]+)",\s*"([^"]+)"', table, re.MULTILINE):
         path = re.sub(r"\{(\w+)\+?\}", lambda name: NAMES.get(name[1], "1"), pattern).replace("**", "x")
-        yield (method, path, None, "guest:guest" if method == "GET" else NOBODY)
+        if method == "GET":
+            yield (method, path, None, "guest:guest")
+        yield (method, path, None, NOBODY)
+    yield from WITH_A_KIND
 
 
 def help_commands(prefix, words=()):

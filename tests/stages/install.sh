@@ -15,11 +15,8 @@ install_tree() {
 }
 
 stage_released() {
-  local release
   install_tree
-  for release in 5f52802 45b50b7f 33774bc7; do
-    check "commands and routes answer as at the release $release" tests/install/released_script.py "$release" "$installed"
-  done
+  check 'commands and routes answer as at the release 0.5.0' tests/install/released_script.py 4b591413 "$installed"
   check 'the check of these answers can fail' tests/install/released_script.py --self-test
 }
 
