@@ -18,6 +18,8 @@ usage() {
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
        ./bootstrap.sh demo              the same, but run three nodes with a booking service, a worker and traffic, in a temporary folder
+       ./bootstrap.sh dev NAME [CASE]   build one file of unit tests without optimization, in build-dev/, and run it. NAME is its
+                                        path or name, such as `stash` for stash_test.cpp. Further arguments are Catch2's
        ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
        ./bootstrap.sh test all          every test; this takes hours. After an interruption, the same command continues
        ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy separate released sdk dashboard e2e cluster
@@ -583,6 +585,15 @@ case ${1:-} in
     prepare demo
     build_product cli/posthorn examples/demo/demo_node examples/demo/demo_traffic
     exec "$(system_python)" examples/demo/run.py --build "$build_dir" "$@"
+    ;;
+  dev)
+    (($# > 1)) || fail "name a file of unit tests, as in: ./bootstrap.sh dev stash"
+    # shellcheck source=tests/stages.sh
+    . tests/stages.sh
+    test_file=$(find_test "$2")
+    choose_stages unit
+    prepare test
+    run_test_file "$test_file" "${@:3}"
     ;;
   test)
     shift

@@ -17,8 +17,8 @@ bank_schema = static_library('bank_schema', bank_capnp, dependencies: capnp_dep,
   cpp_args: '-w')
 bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
-simulator_dep = declare_dependency(dependencies: cluster_simulator_dep, sources: files(  # whole nodes: tests/README.md
-  'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp'))
+simulator_sources = files(  # whole nodes: tests/README.md
+  'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp')
 simulated_worker_dep = declare_dependency(link_whole: static_library('simulated_worker', 'simulated_worker/simulated_worker.cpp',
   include_directories: root_inc, dependencies: durable_dep, override_options: ['optimization=0']))
 programs = [
@@ -30,7 +30,7 @@ programs = [
   ['cluster', ['cluster'], [cluster_core_dep], false, ['unit', 'concurrency']],
   ['gateway', ['net', 'gateway', 'client', 'management'], [management_dep, client_dep], true, ['unit', 'concurrency']],
   ['node', ['node', 'cli'], [node_dep, cli_dep], true, ['unit']],
-  ['simulator', ['simulator', 'scenarios'], [simulator_dep, simulated_worker_dep], true, ['unit']],
+  ['simulator', ['simulator', 'scenarios'], [cluster_simulator_dep, simulated_worker_dep], true, ['unit']],
 ]
 
 recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
@@ -45,7 +45,8 @@ unit_tests = []
 concurrency_tests = []
 foreach row : programs
   program = row[0]
-  sources = run_command(list_tests, row[1], check: true).stdout().strip()
+  sources = run_command(list_tests, row[1], check: true).stdout().strip().split('\n')
+  shared_sources = program == 'simulator' ? simulator_sources : []
   arguments = {'dependencies': [row[2], catch2_dep], 'cpp_pch': core_pch}
   if row[3]
     arguments = {
@@ -62,11 +63,16 @@ foreach row : programs
   endif
   # The code under test is optimized. The tests are compiled in half the time without, but the models of mailbox/ and the
   # cluster's simulator would then run for minutes longer.
-  test_binary = executable(program + '_test', sources.split('\n'),
+  test_binary = executable(program + '_test', sources, shared_sources,
     include_directories: root_inc,
     override_options: ['optimization=' + (program == 'mailbox' or simulates_much ? '1' : '0')],
     kwargs: arguments)
   unit_tests += test_binary
+  # For `./bootstrap.sh dev`, each file is also a program of its own, such as tests/durable-turns-stash_test.
+  foreach source : is_unity ? [] : sources
+    executable(source.replace('.cpp', '').replace('/', '-'), objects: test_binary.extract_objects(source, shared_sources),
+      dependencies: arguments['dependencies'], link_language: 'cpp', build_by_default: false)
+  endforeach
   if 'concurrency' in row[4]
     concurrency_tests += test_binary
   endif

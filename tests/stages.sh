@@ -23,6 +23,8 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/checks.sh
 # shellcheck source=tests/stages/unit.sh
 . tests/stages/unit.sh
+# shellcheck source=tests/stages/dev.sh
+. tests/stages/dev.sh
 # shellcheck source=tests/stages/fuzz.sh
 . tests/stages/fuzz.sh
 # shellcheck source=tests/stages/install.sh

@@ -67,14 +67,11 @@ stage_tidy() {
   fi
 }
 
-# Sets up build-dev with the command in docs/internals/building.md.
 stage_separate() {
-  local command
   local -a objects
-  command=$(grep -m 1 'meson setup build-dev' docs/internals/building.md)
-  [[ -f build-dev/build.ninja ]] || quietly bash -c "$command"
-  build build-dev build.ninja
+  configure_dev
+  build "${dev_dir:?}" build.ninja
   # The target `all` leaves out the benchmarks.
-  mapfile -t objects < <(ninja -C build-dev -t targets all | sed -n 's/^\(bench\/.*\.cpp\.o\): .*/\1/p')
-  check 'each source compiles on its own' build build-dev -k 0 all "${objects[@]}"
+  mapfile -t objects < <(ninja -C "$dev_dir" -t targets all | sed -n 's/^\(bench\/.*\.cpp\.o\): .*/\1/p')
+  check 'each source compiles on its own' build "$dev_dir" -k 0 all "${objects[@]}"
 }
