@@ -28,7 +28,7 @@ JOBS = 2
 PRECOMPILED = "posthorn/turn.hpp"
 # These mirror the changelog's steps by hand: add the header to a file that matches the pattern.
 ADDED_INCLUDES = {
-    "<posthorn/supervision.hpp>": r"(\.|->)(supervise|find_actor|offer|tree|system|broker)\(|first_free_type_id",
+    "<posthorn/supervision.hpp>": r"(\.|->)(supervise|find_actor|offer|tree|system)\(|first_free_type_id",
     "<capnp/compat/json.h>": r"capnp::JsonCodec",
 }
 
