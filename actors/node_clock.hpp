@@ -74,6 +74,7 @@ public:
   [[nodiscard]] std::int64_t cluster_time() const { return now() + cluster_ahead(); }
   // The cluster time follows the wall clock until this is called for the first time in the life of the store.
   void detach_cluster_time();
+  [[nodiscard]] bool is_cluster_time_detached() const noexcept { return is_detached_; }
   // A correction forward changes the offset, and one backward changes `now`. Neither makes a stored time due sooner.
   void correct_cluster_time(std::int64_t by);
 

@@ -41,7 +41,6 @@ struct group_parts {
   // A standby holds a committed change back while this returns true.
   std::function<bool(group_id, const std::shared_ptr<const std::string>&)> awaits_causes{};
 };
-};
 
 // Registers listeners with the links, so call it before the cluster thread starts or on that thread, and
 // before the links start serving. Destroy the groups after that thread has stopped.

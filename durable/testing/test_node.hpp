@@ -36,6 +36,7 @@ namespace posthorn {
 
 class kind_host;
 class supervisor;
+struct actor_selection;
 
 // Something is not as the test says, or the test asks for what cannot be. Any test framework reports its text.
 class test_failure : public std::runtime_error {
