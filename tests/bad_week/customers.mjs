@@ -1,4 +1,4 @@
-// The customers of the storefront: see tests/e2e/bad_week. Release 1 also runs on the SDK and the nodes of 0.4.0.
+// The customers of the storefront: see tests/e2e/bad_week. Release 1 also runs on the SDK and the nodes of 0.5.0.
 import { actor, serve } from 'posthorn';
 
 const isFirst = process.env.POSTHORN_RELEASE === '1';
@@ -31,8 +31,8 @@ const customer = actor('customer', {
   },
   queries: { points: state => state.points },
   subscriptions: [{ topic: 'points', message: 'earn' }],
-  // On 0.4.0, only the idle time takes an actor out of memory.
-  ...(isFirst ? { idleAfter: '1s' } : { lists }),
+  // The first deploy adds the lists, and builds them for all stored actors.
+  ...(isFirst ? {} : { lists }),
 });
 
 // A schedule sends it each second of the clock. `wrong` has the first times that were repeated, out of order, or early.

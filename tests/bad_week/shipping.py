@@ -1,4 +1,4 @@
-"""The storefront's orders, and a workflow that ships them: see tests/e2e/bad_week. Release 1 also runs on the SDK of 0.4.0.
+"""The storefront's orders, and a workflow that ships them: see tests/e2e/bad_week. Release 1 also runs on the SDK of 0.5.0.
 
 usage: shipping.py FOLDER    The file `packed` there gets a line for each attempt to pack. The run N ends its worker if `poison-N` exists.
 """

@@ -6,7 +6,7 @@ import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness, markup } from './fitness';
 import { longTest } from './form';
-import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
+import { closeBrowser, closePages, distantMonth, look, TestNode, until, visit } from './node';
 import { startWorker } from './worker';
 
 let node: TestNode;
@@ -132,18 +132,18 @@ longTest('a schedule is created, run, paused, changed and deleted', async () => 
   await page.getByLabel('If the last one').selectOption('allow');
   await press(page, 'Save the schedule');
   await page.getByRole('alert').getByText('not 5 (minute').waitFor();
-  await fill(page, { Cron: '0 9 29 2 *' });
+  await fill(page, { Cron: `0 9 1 ${distantMonth} *` });
   await press(page, 'Save the schedule');
-  await sees(page, /Feb 29, \d+, 09:00:00 GMT\+9/);
+  await sees(page, /[A-Z][a-z]{2} 1, \d+, 09:00:00 GMT\+9/);
   await press(page, 'Run now');
   await page.getByLabel('Recent times').getByRole('link', { name: 'subscription/' }).waitFor();
   await checkFitness(page);
   await press(page, 'Pause');
   await stateIs(page, 'paused');
   await press(page, 'Change…');
-  await fill(page, { Cron: '0 8 29 2 *' });
+  await fill(page, { Cron: `0 8 1 ${distantMonth} *` });
   await press(page, 'Save the schedule');
-  await sees(page, '0 8 29 2 * in Asia/Tokyo');
+  await sees(page, `0 8 1 ${distantMonth} * in Asia/Tokyo`);
   const stored = await node.ask<Record<string, unknown>>('GET', 'schedules/leap');
   assert.deepEqual([stored.paused, stored.overlap, stored.input], [true, 'allow', { customer: markup }]);
   await press(page, 'Delete…');
@@ -182,7 +182,7 @@ longTest('a user who may only watch gets no buttons, and no input of a schedule'
   await node.ask('PUT', 'users/watcher', { password: 'watch', tags: ['monitoring'] });
   await node.ask('PUT', 'permissions/%2F/watcher', { configure: '', write: '', read: '^(upload|posthorn.limit)/' });
   await node.ask('PUT', 'schedules/private', {
-    cron: '0 0 29 2 *',
+    cron: `0 0 1 ${distantMonth} *`,
     workflow: 'subscription',
     input: { customer: 'secret' },
   });

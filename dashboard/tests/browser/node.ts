@@ -273,6 +273,7 @@ export async function lookFromOutside(
     colorScheme: options.theme ?? 'dark',
     reducedMotion: options.isCalm ? 'reduce' : 'no-preference',
     locale: 'en-US',
+    timezoneId: 'UTC',
     isMobile: isPhone,
     hasTouch: isPhone,
   });
@@ -336,3 +337,6 @@ export async function signIn(page: Page, user = 'guest', password = 'guest'): Pr
   await page.getByRole('main').waitFor();
   await page.locator('.shell').waitFor();
 }
+
+/** A schedule for the first day of this month is not due for months, whenever a test runs. */
+export const distantMonth = ((new Date().getUTCMonth() + 6) % 12) + 1;

@@ -5,7 +5,7 @@ import { after, afterEach, before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { checkFitness } from './fitness';
 import { longTest } from './form';
-import { closeBrowser, closePages, look, TestNode, until } from './node';
+import { closeBrowser, closePages, distantMonth, look, TestNode, until } from './node';
 import { startWorker } from './worker';
 
 let node: TestNode;
@@ -129,7 +129,7 @@ longTest('a request to a run that is still going keeps its key until the reply c
 });
 
 longTest('a run names its schedule or the user of its client, also after a restart', async () => {
-  await node.ask('PUT', 'schedules/leap', { cron: '0 0 29 2 *', workflow: 'flight', input: { ticket: 1 } });
+  await node.ask('PUT', 'schedules/leap', { cron: `0 0 1 ${distantMonth} *`, workflow: 'flight', input: { ticket: 1 } });
   await node.ask('POST', 'schedules/leap/run', {});
   await node.stop();
   await node.run();

@@ -169,7 +169,7 @@ test('a stream shows the lag of each reader in messages and time, and is read fr
   const [late] = await node.ask<{ at: number }[]>('GET', 'streams/%2F/audit/messages?offset=4');
   await page
     .getByLabel('Or from the time')
-    .fill(new Date(late!.at).toLocaleString('sv').replace(' ', 'T').replace(/:00$/, ''));
+    .fill(new Date(late!.at).toLocaleString('sv', { timeZone: 'UTC' }).replace(' ', 'T').replace(/:00$/, ''));
   await page.getByRole('button', { name: 'Read from then' }).click();
   await shows('late 4', markup);
   await checkFitness(page);
