@@ -148,7 +148,7 @@ def check_definitions(exported):
                     f"{kind}: {known} is not among {exported[kind]}")
 
 
-def check(posthorn, node, is_clustered=False):
+def check(posthorn, node, is_clustered=False, queues=None):
     """Looks for everything in a node that was started on the store. Empties its queues."""
     done = posthorn("definitions", "export")
     require(done.returncode == 0, done.stderr)
@@ -159,7 +159,7 @@ def check(posthorn, node, is_clustered=False):
     equal([each["routing_key"] for each in json.loads(done.stdout)], ["k"], "what waits")
     with node.connect() as connection:
         channel = connection.channel()
-        for queue, wanted in QUEUES.items():
+        for queue, wanted in (queues or QUEUES).items():
             if is_clustered and queue == "quorum":  # The leader of a replicated queue marks all that it finds.
                 wanted = [(body, True) for body, _ in wanted]
             found = [channel.get(queue) for _ in range(channel.count(queue)[0])]

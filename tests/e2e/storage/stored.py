@@ -12,11 +12,12 @@ from harness import equal, require, skip
 from subjects import ROOT
 from turn_ledger import ledger_node
 
-RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17", "33774bc7": "24"}
+RELEASED_FORMATS = {"5f52802": "5", "113004a": "10", "45b50b7f": "17", "33774bc7": "24", "4b591413": "25"}
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import amqp10_content  # noqa: E402
 import capnp_content  # noqa: E402
+import cluster_content  # noqa: E402,F401  pylint: disable=unused-import
 import content  # noqa: E402
 import controls_content  # noqa: E402
 import kafka_transactions_content  # noqa: E402
@@ -25,6 +26,7 @@ import protocols_content  # noqa: E402
 import sample_keys  # noqa: E402
 import topics_content  # noqa: E402
 import transactions_content  # noqa: E402
+import upgraded_content  # noqa: E402
 import workers_content  # noqa: E402
 
 
@@ -132,6 +134,14 @@ def test_stored_services_go_on_with_a_new_worker(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         workers_content.check(t, t.node(name))
+
+
+def test_a_store_that_two_releases_have_used_opens_whole(t):
+    for name, _ in each_store(t, "upgraded"):
+        node = t.node(name)
+        upgraded_content.check_messages(lambda *arguments, n=node: t.posthorn("--url", f"http://127.0.0.1:{n.http_port}", *arguments), node)
+    for name, _ in each_store(t, "upgraded_workers"):
+        upgraded_content.check_service(t, t.node(name))
 
 
 def test_stored_updates_schedules_and_limits_go_on(t):

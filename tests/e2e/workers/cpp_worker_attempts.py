@@ -15,7 +15,7 @@ WITHIN = 60
 class scripted_node:
     """Accepts one connection of a worker, and welcomes it without a limit of silence."""
 
-    def __init__(self, t):
+    def __init__(self, t, features=("release-0.5",)):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             listener.settimeout(WITHIN)
             self.worker = cpp_worker(t, [], environment={"POSTHORN_URL": f"ws://127.0.0.1:{listener.getsockname()[1]}"})
@@ -27,8 +27,9 @@ class scripted_node:
             pass
         self.socket.sendall(b"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Protocol: posthorn.v1\r\n\r\n")
         equal([item["t"] for item in self.receive()], ["hello"])
-        self.send({"t": "welcome", "silenceMax": 0})
-        self.worker.serving()
+        self.send({"t": "welcome", "silenceMax": 0, "features": list(features)})
+        if features:
+            self.worker.serving()
 
     def send(self, item):
         frame = encode([item])
@@ -48,6 +49,12 @@ class scripted_node:
             size = int.from_bytes(self.input.read(2 if size == 126 else 8), "big")
         mask = struct.unpack("4B", self.input.read(4))
         return decode(bytes(byte ^ mask[at % 4] for at, byte in enumerate(self.input.read(size))))
+
+
+def test_a_node_before_0_5_0_is_refused(t):
+    node = scripted_node(t, features=())
+    node.worker.wait_for("the node is older than 0.5.0: upgrade posthornd")
+    require(node.worker.process.wait(WITHIN) != 0, "the worker exits with 0")
 
 
 def test_a_task_lowers_the_limit_of_silence(t):

@@ -1,12 +1,17 @@
-"""A store of each released format starts alone, then founds a cluster of three, and is whole through another node."""
+"""A store of each released format starts alone, then founds a cluster of three, and is whole through another node.
+
+The stored cluster of 0.5.0 opens whole. That of 0.4.0 has to go through 0.5.0.
+"""
 import json
+import pathlib
 import shutil
 
 from behaviours_stage import bodies, got, open_channel, publish
 from cluster_harness import cluster
 from flow import declare
-from harness import equal
-from stored import content, each_store, each_store_for_a_cluster
+from harness import equal, require
+from older_release import upgrade
+from stored import cluster_content, content, each_store, each_store_for_a_cluster
 
 
 def around(t, name, directory, at=0):
@@ -64,3 +69,42 @@ def test_the_backup_of_a_member_starts_alone_and_founds_a_cluster(t):
         channel = open_channel(t, copy)
         equal([channel.count(node.name)[0] for node in (one, two)], [0, 1])
     equal([bodies(got(channel, node.name)) for node in (one, two)], [[], [b"kept"]])
+
+
+def stored_cluster(t, number):
+    """Returns the members of cluster-NUMBER.tar.gz, with new addresses. They do not run yet."""
+    name, directory = next(each_store(t, "cluster", number))
+    group = cluster(t, start=False, label=f"{name}-members")
+    for node in group:
+        shutil.move(pathlib.Path(directory, node.name), node.data_dir)
+    return group
+
+
+def require_refusal(node, others):
+    def files():
+        return {path: path.read_bytes() for path in pathlib.Path(node.data_dir).rglob("*") if path.is_file()}
+
+    before = files()
+    require(node.spawn().process.wait(30) != 0, f"{node} exits with 0")
+    require(f"members that are older than 0.5.0 ({others})" in node.log(), node.log())
+    after = files()
+    equal([path.name for path, data in before.items() if after.get(path) != data], [], "changed files")
+
+
+def test_the_stored_cluster_of_0_5_0_opens_whole(t):
+    group = stored_cluster(t, "25")
+    group.start()
+    cluster_content.check(t, group)
+
+
+def test_a_member_of_a_cluster_before_0_5_0_refuses_to_start_and_changes_nothing(t):
+    require_refusal(stored_cluster(t, "24")[1], "'mq1', 'mq3'")
+
+
+def test_a_cluster_before_0_5_0_upgrades_through_it(t, older):
+    group = stored_cluster(t, "24")
+    require_refusal(group[0], "'mq2', 'mq3'")
+    older.found(group)
+    for node in group:
+        upgrade(t, group, node)
+    cluster_content.check(t, group)

@@ -1,0 +1,20 @@
+"""The content of cluster-N.tar.gz: the data directories of three members, which were killed together.
+
+They have the definitions and messages of content.py, and the service of workers_content.py.
+"""
+from typing import Any
+
+import content
+import workers_content
+
+
+def fill(group: Any, directory: str) -> None:
+    content.fill(group[0].posthorn, group[0], directory)
+    workers_content.fill(group[0])
+
+
+def check(t: Any, group: Any) -> None:
+    # After a kill, a queue marks every message that it may have delivered.
+    marked = {name: [(body, True) for body, _ in messages] for name, messages in content.QUEUES.items()}
+    content.check(group[1].posthorn, group[1], queues=marked)
+    workers_content.check(t, group[2])
