@@ -47,8 +47,8 @@ def expect(pattern, output):
 
 def apply_upgrade_steps() -> None:
     changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
-    commands = [block for block in re.findall(r"```sh\n(.*?)```", changelog, re.DOTALL) if "posthorn/slim/" in block]
-    assert len(commands) == 1, f"CHANGELOG.md has {len(commands)} sh blocks that change posthorn/slim/, instead of one"
+    commands = [block for block in re.findall(r"```sh\n(.*?)```", changelog, re.DOTALL) if "/slim/" in block]
+    assert len(commands) == 1, f"CHANGELOG.md has {len(commands)} sh blocks that change the slim includes, instead of one"
     run("sh", "-ec", "cd examples\n" + commands[0])
     for header, pattern in ADDED_INCLUDES.items():
         assert f"`{header}`" in changelog, f"CHANGELOG.md has no step that adds {header}"
