@@ -129,7 +129,11 @@ longTest('a request to a run that is still going keeps its key until the reply c
 });
 
 longTest('a run names its schedule or the user of its client, also after a restart', async () => {
-  await node.ask('PUT', 'schedules/leap', { cron: `0 0 1 ${distantMonth} *`, workflow: 'flight', input: { ticket: 1 } });
+  await node.ask('PUT', 'schedules/leap', {
+    cron: `0 0 1 ${distantMonth} *`,
+    workflow: 'flight',
+    input: { ticket: 1 },
+  });
   await node.ask('POST', 'schedules/leap/run', {});
   await node.stop();
   await node.run();
