@@ -21,6 +21,12 @@ simulator_sources = files(  # whole nodes: tests/README.md
   'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp')
 simulated_worker_dep = declare_dependency(link_whole: static_library('simulated_worker', 'simulated_worker/simulated_worker.cpp',
   include_directories: root_inc, dependencies: durable_dep, override_options: ['optimization=0']))
+# The API without the libraries that a whole node needs: cluster/, gateway/, client/ and management/.
+below_cluster_deps = []
+if not is_unity
+  api_alone = static_library('posthorn_api_alone', objects: posthorn_api.extract_all_objects(recursive: false), build_by_default: false)
+  below_cluster_deps = [declare_dependency(link_with: [api_alone, bank_schema]), durable_dep, simulated_worker_dep, catch2_dep]
+endif
 programs = [
   # name, folders, dependencies, uses CAF, suites
   ['mailbox', ['base', 'mailbox'], [mailbox_dep], false, ['unit']],
@@ -70,8 +76,12 @@ foreach row : programs
   unit_tests += test_binary
   # For `./bootstrap.sh dev`, each file is also a program of its own, such as tests/durable-turns-stash_test.
   foreach source : is_unity ? [] : sources
-    executable(source.replace('.cpp', '').replace('/', '-'), objects: test_binary.extract_objects(source, shared_sources),
-      dependencies: arguments['dependencies'], link_language: 'cpp', build_by_default: false)
+    name = source.replace('.cpp', '').replace('/', '-')
+    alone = {'objects': test_binary.extract_objects(source, shared_sources), 'link_language': 'cpp', 'build_by_default': false}
+    executable(name, dependencies: arguments['dependencies'], kwargs: alone)
+    if program == 'actors'
+      executable(name + '-small', dependencies: below_cluster_deps, kwargs: alone)
+    endif
   endforeach
   if 'concurrency' in row[4]
     concurrency_tests += test_binary
