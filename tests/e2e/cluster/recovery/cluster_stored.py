@@ -4,6 +4,7 @@ The stored cluster of 0.5.0 opens whole. That of 0.4.0 has to go through 0.5.0.
 """
 import json
 import pathlib
+import re
 import shutil
 
 from behaviours_stage import bodies, got, open_channel, publish
@@ -86,7 +87,9 @@ def require_refusal(node, others):
 
     before = files()
     require(node.spawn().process.wait(30) != 0, f"{node} exits with 0")
-    require(f"members that are older than 0.5.0 ({others})" in node.log(), node.log())
+    named = re.search(r"members that are older than 0\.5\.0 \((.*?)\)", node.log())
+    require(named, node.log())
+    equal(sorted(named[1].split(", ")), [f"'{name}'" for name in others])
     after = files()
     equal([path.name for path, data in before.items() if after.get(path) != data], [], "changed files")
 
@@ -98,12 +101,12 @@ def test_the_stored_cluster_of_0_5_0_opens_whole(t):
 
 
 def test_a_member_of_a_cluster_before_0_5_0_refuses_to_start_and_changes_nothing(t):
-    require_refusal(stored_cluster(t, "24")[1], "'mq1', 'mq3'")
+    require_refusal(stored_cluster(t, "24")[1], ["mq1", "mq3"])
 
 
 def test_a_cluster_before_0_5_0_upgrades_through_it(t, older):
     group = stored_cluster(t, "24")
-    require_refusal(group[0], "'mq2', 'mq3'")
+    require_refusal(group[0], ["mq2", "mq3"])
     older.found(group)
     for node in group:
         upgrade(t, group, node)
