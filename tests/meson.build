@@ -24,7 +24,8 @@ simulated_worker_dep = declare_dependency(link_whole: static_library('simulated_
 # The API without the libraries that a whole node needs: cluster/, gateway/, client/ and management/.
 below_cluster_deps = []
 if not is_unity
-  api_alone = static_library('posthorn_api_alone', objects: posthorn_api.extract_all_objects(recursive: false), build_by_default: false)
+  api_alone = static_library('posthorn_api_alone', build_by_default: false,
+    objects: [posthorn_api.extract_all_objects(recursive: false), client.extract_objects('saved_stream.cpp')])
   below_cluster_deps = [declare_dependency(link_with: [api_alone, bank_schema]), durable_dep, simulated_worker_dep, catch2_dep]
 endif
 programs = [
