@@ -152,7 +152,10 @@ def new_disk(week):
 
 
 def _start_restored(node, has_started):
-    """A founder first gives each actor and message a new id, which takes longer the more the store has. It must keep logging its progress."""
+    """A founder first gives each actor and message a new id, which takes longer the more the store has. It must keep logging its progress.
+
+    For 200,000 actors without messages, that step took 4.8 s and wrote 333 MiB. The rest of the start took 0.2 s (two cores, quick build).
+    """
     def report_count():
         require(not node.exited(), f"the restored node has ended: {node.log()[-2000:]}")
         return node.log().count("the store is being read")
