@@ -1,6 +1,7 @@
 #include "access/topology_rules.hpp"
 
 #include "access/limits.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/topics.hpp"
 
 #include <span>
@@ -11,17 +12,22 @@ namespace posthorn {
 
 namespace {
 
+std::size_t limited_queue_count(const topology& where) {
+  return where.queue_count() - (where.find_queue(kept_queue) != nullptr ? 1U : 0U);
+}
+
 // The limit is the last thing that is looked at, and only if there would be one more queue [amqp 19].
 std::optional<refusal> declare_within_limit(topology& next, const vhost_entry* rules,
                                             const declare_queue& command, topology::changes& changes) {
-  if (rules == nullptr || !rules->what.limits.queues_max || next.find_queue(command.name) != nullptr) {
+  if (rules == nullptr || !rules->what.limits.queues_max || command.name == kept_queue ||
+      next.find_queue(command.name) != nullptr) {
     return next.on(command, changes);
   }
   const auto before = next;
   const auto changes_before = changes.size();
   auto refused = next.on(command, changes);
   if (refused || changes.size() == changes_before) return refused;
-  auto full = check_queue(rules->what.limits, before.queue_count(), command.name, before.vhost());
+  auto full = check_queue(rules->what.limits, limited_queue_count(before), command.name, before.vhost());
   if (full) {
     next = before;
     changes.erase(changes.begin() + static_cast<std::ptrdiff_t>(changes_before), changes.end());
@@ -38,7 +44,7 @@ std::optional<refusal> declare_topic_within_limit(topology& next, const vhost_li
   if (auto refused = trial.on(command, made)) return refused;
   if (trial.queue_count() > next.queue_count()) {
     const auto& last = *std::get<queue_added>(made.back()).queue;
-    if (auto full = check_queue(limits, trial.queue_count() - 1, last.name, next.vhost())) return full;
+    if (auto full = check_queue(limits, limited_queue_count(trial) - 1, last.name, next.vhost())) return full;
   }
   next = std::move(trial);
   changes.insert(changes.end(), made.begin(), made.end());

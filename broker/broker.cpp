@@ -311,6 +311,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.uploads.limit(s.memory_messages_max);
   node.limits.consumer_timeout = s.consumer_timeout;
   node.limits.dead_letter_retry = s.dead_letter_retry;
+  node.limits.kept_size_max = s.kept_size_max;
   node.transaction_times = s.transactions;
   node.silence = s.silence;
   node.disk_free_min = s.disk_free_min;

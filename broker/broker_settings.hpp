@@ -54,7 +54,8 @@ struct broker_settings {
   std::uint64_t map_size = 0;                     // bytes; 0: the size of the file system
   std::uint64_t disk_free_min = 0;                // bytes; 0: the smaller of 50 MB and 5 % of the file system
   std::chrono::milliseconds consumer_timeout{0};  // default for quorum queues; 0: none [amqp 54]
-  std::chrono::milliseconds dead_letter_retry{5000};             // for unroutable dead letters [amqp 64]
+  std::chrono::milliseconds dead_letter_retry{5000};      // for unroutable dead letters [amqp 64]
+  std::uint64_t kept_size_max = std::uint64_t{1} << 30U;  // bytes of kept messages in each virtual host
   std::uint64_t memory_messages_max = std::uint64_t{128} << 20;  // bytes of memory for messages
   std::uint64_t memory_publishes_max = std::uint64_t{32} << 20;  // the same for incoming publishes
   // Publishers are blocked while the process uses more bytes of private memory than this; 0: never.

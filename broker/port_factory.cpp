@@ -16,6 +16,7 @@
 #include "broker/queues/topology/stateful_exchange.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/queue/deduplication.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -96,6 +97,7 @@ caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, ru
 
 // The rules that the queue's arguments and the policies that apply to it give it [amqp 20].
 mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost, node_context& node) {
+  if (queue.name == kept_queue) return kept_queue_rules(node.limits.kept_size_max);
   field_table arguments;
   if (!queue.arguments.empty()) {
     if (auto decoded = decode_table(std::as_bytes(std::span{queue.arguments})))

@@ -235,7 +235,7 @@ void queue_port::abandon() {
 
 std::shared_ptr<quota_account> queue_port::account() const {
   const auto vhost = origin->vhost.lock();
-  return vhost && path.empty() ? vhost->account : nullptr;
+  return vhost && path.empty() && !rules()->keeps_letters ? vhost->account : nullptr;
 }
 
 bool queue_port::is_full() const noexcept {

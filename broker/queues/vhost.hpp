@@ -48,6 +48,7 @@ public:
 
   // Whether copies of all messages go to amq.rabbitmq.trace. Until the next start, as in RabbitMQ.
   std::atomic<bool> is_traced{false};
+  std::atomic<bool> declares_kept_queue{false};  // A declaration is under way: see kept_queue.hpp.
 
   inbox<vhost_message> in;
   actor_status status;
@@ -56,6 +57,7 @@ public:
   std::shared_ptr<supervisor> exchanges;   // the same; of those that keep something
   std::shared_ptr<quota_account> account;  // the same
   queue_ptr scheduler;                     // the same; see scheduled_delivery.hpp
+  queue_ptr keeper;                        // the same; see kept_queue.hpp
 
 private:
   std::string name_;

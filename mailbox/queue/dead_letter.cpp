@@ -46,6 +46,10 @@ std::string_view without_zeros(std::string_view digits) {
   return digits.empty() ? digits : digits.substr(digits.size() - 1);
 }
 
+std::string_view reason_of(const death& event) {
+  return event.kept_for.empty() ? to_string(event.reason) : event.kept_for;
+}
+
 field_value entry_of(const envelope& message, const field_table& headers, const death& event) {
   field_array keys{field_value::of_string(message.routing_key())};
   const auto* more = message.by_key_alone() ? nullptr : headers.find("CC");
@@ -59,7 +63,7 @@ field_value entry_of(const envelope& message, const field_table& headers, const 
     entry.add("original-expiration", field_value::of_string(without_zeros(*expiration)));
   }
   entry.add("count", field_value::of_long(1));
-  entry.add("reason", field_value::of_string(to_string(event.reason)));
+  entry.add("reason", field_value::of_string(reason_of(event)));
   entry.add("queue", field_value::of_string(event.queue));
   entry.add("time", field_value::of_timestamp(static_cast<std::uint64_t>(event.time.count())));
   entry.add("exchange", field_value::of_string(message.exchange()));
@@ -70,7 +74,7 @@ field_value entry_of(const envelope& message, const field_table& headers, const 
 // Counts the death in the entry of its queue and reason, and puts that to the front.
 void record(field_array& history, const envelope& message, const field_table& headers, const death& event) {
   const auto known = std::find_if(history.begin(), history.end(), [&event](const field_value& entry) {
-    return is_of(entry, event.queue, to_string(event.reason));
+    return is_of(entry, event.queue, reason_of(event));
   });
   if (known == history.end()) {
     history.insert(history.begin(), entry_of(message, headers, event));
@@ -119,7 +123,7 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
   record(history, message, headers, event);
   replace(headers, "x-death", field_value::of_array(std::move(history)));
   const auto describe = [&](const std::string& which) {
-    replace(headers, which + "-reason", field_value::of_string(to_string(event.reason)));
+    replace(headers, which + "-reason", field_value::of_string(reason_of(event)));
     replace(headers, which + "-queue", field_value::of_string(event.queue));
     replace(headers, which + "-exchange", field_value::of_string(message.exchange()));
   };
@@ -142,6 +146,7 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
   return copy_envelope(message, {.exchange = event.exchange,
                                  .routing_key = key,
                                  .properties = std::as_bytes(std::span{properties}),
+                                 .persistent = message.persistent() || !event.kept_for.empty(),
                                  .marks = envelope_marks{
                                      .dead_lettered = true,
                                      .by_key_alone = event.routing_key.has_value() || message.by_key_alone(),

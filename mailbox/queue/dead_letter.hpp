@@ -48,6 +48,8 @@ struct death {
   // somebody had if there was any, and a quorum queue goes on counting [amqp 48] [amqp 49].
   std::uint16_t failures = 0;
   std::string_view text{};  // why, in words; empty: nobody says
+  // If not empty, this replaces `reason`, and the copy is persistent: see mailbox/queue/kept_letter.hpp.
+  std::string_view kept_for{};
 };
 
 // Makes the message that is published to the dead-letter exchange. Body, properties and headers that are not named here

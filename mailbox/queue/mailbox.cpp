@@ -129,7 +129,7 @@ void mailbox::recover_levels(const recovered_mailbox& recovered) {
 
 // The size that counts for the limits, and in the figures. A quorum queue counts the properties, too, as in RabbitMQ.
 std::uint32_t mailbox::size_of(const envelope& message) const noexcept {
-  const auto more = book_ && book_->rules->quorum ? size_of_properties(message) : 0;
+  const auto more = book_ && book_->rules->counts_properties() ? size_of_properties(message) : 0;
   return static_cast<std::uint32_t>(message.body().size() + more);
 }
 
@@ -271,6 +271,7 @@ bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint6
   if (taken != 0) size = size / count * (count - taken);
   count -= taken;
   size += book_->parked_size;
+  if (book_->rules->keeps_letters) return size + next_size > stray_size_max(*book_->rules);
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
   if (!book_->rules->quorum)

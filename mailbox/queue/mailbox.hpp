@@ -563,7 +563,7 @@ private:
   [[nodiscard]] std::uint32_t size_of(const envelope& message) const noexcept;
   // The same for messages in the store.
   [[nodiscard]] std::uint64_t size_of(const auto& recovered) const noexcept {
-    return recovered.size + (book_ && book_->rules->quorum ? recovered.properties_size : 0);
+    return recovered.size + (book_ && book_->rules->counts_properties() ? recovered.properties_size : 0);
   }
   [[nodiscard]] bool well_below_limits(std::uint64_t count, std::uint64_t size) const noexcept;
   [[nodiscard]] lane& lane_of(std::uint8_t level) { return levels_ ? levels_->lanes[level] : lane_; }

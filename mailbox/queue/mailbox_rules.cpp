@@ -26,6 +26,7 @@ std::optional<std::int64_t> ttl_of(std::string_view expiration) {
 }  // namespace
 
 std::int64_t expiry_of(const mailbox_rules* rules, const envelope& message, std::int64_t now) {
+  if (rules != nullptr && rules->keeps_letters) return 0;
   std::optional<std::int64_t> ttl;
   if (const auto text = expiration_of(message.properties())) ttl = ttl_of(*text);
   if (rules != nullptr && rules->message_ttl) {

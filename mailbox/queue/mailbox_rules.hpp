@@ -22,6 +22,8 @@ struct mailbox_limits {
   std::chrono::milliseconds dead_letter_retry{5000};
   // The annotations of all modified messages may take this many bytes of memory.
   std::size_t annotations_max = std::size_t{64} << 20;
+  // The queue of kept messages of each virtual host may have this many bytes of bodies and properties.
+  std::uint64_t kept_size_max = std::uint64_t{1} << 30U;
 };
 
 // The arguments of a queue ask for these; `rules_of` reads them. Nothing is set if there are no arguments.
@@ -83,9 +85,18 @@ struct mailbox_rules {
   bool has_default_delivery_limit = false;
   // Messages get an expiry time from which `arrival_of` can tell when they came. The runs of workflows need that.
   bool keeps_arrival = false;
+  // This is the queue of kept messages. Nothing expires in it, and publishes may fill only `stray_size_max`.
+  bool keeps_letters = false;
+
+  [[nodiscard]] bool counts_properties() const noexcept { return quorum || keeps_letters; }
 
   friend bool operator==(const mailbox_rules&, const mailbox_rules&) = default;
 };
+
+// The queue of kept messages takes messages that no queue has had while it has fewer bytes than this.
+[[nodiscard]] inline std::uint64_t stray_size_max(const mailbox_rules& rules) noexcept {
+  return rules.size_max.value_or(0) / 2;
+}
 
 // When a message that comes now expires, in milliseconds since 1970; 0: never. `rules` may be null.
 [[nodiscard]] std::int64_t expiry_of(const mailbox_rules* rules, const envelope& message, std::int64_t now);

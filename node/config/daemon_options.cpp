@@ -136,6 +136,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "amqp.frame_max",
                                                                 "amqp.handshake_timeout",
                                                                 "amqp.dead_letter_retry",
+                                                                "amqp.kept_size_max",
                                                                 "amqp.product",
                                                                 "amqp.global_qos",
                                                                 "amqp.session_max_per_connection",

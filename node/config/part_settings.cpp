@@ -103,6 +103,7 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   wanted.memory_actors_max = chosen.memory_actors_max.value_or(byte_size{0}).bytes;
   wanted.consumer_timeout = chosen.amqp_consumer_timeout;
   wanted.dead_letter_retry = chosen.amqp_dead_letter_retry;
+  wanted.kept_size_max = chosen.amqp_kept_size_max.bytes;
   wanted.memory_high_watermark = bytes_of(chosen.memory_high_watermark);
   wanted.threads = static_cast<unsigned>(chosen.threads_actors);
   wanted.password_scheme = chosen.access_password_hash == password_hashing::sha256

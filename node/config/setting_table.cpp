@@ -39,6 +39,8 @@ std::span<const setting> setting_table() {
        "time limit for acks; 0 ms: none", &settings::amqp_consumer_timeout, 0, 366 * day_ms},
       {"amqp", "dead_letter_retry", "--amqp-dead-letter-retry", "TIME", "5 s",
        "retry interval for dead letters", &settings::amqp_dead_letter_retry, 100, day_ms},
+      {"amqp", "kept_size_max", "--amqp-kept-size-max", "SIZE", "1 GiB", "kept messages per virtual host",
+       &settings::amqp_kept_size_max, 1ULL << 10, 1ULL << 46},
       {"amqp", "tls_listen", "--amqps", "HOST:PORT", "none", "additional TLS-only AMQP listener",
        &settings::amqp_tls_listen},
       {"amqp", "proxy_trusted", "--amqp-proxy-trusted", "NETWORKS", "none",

@@ -221,6 +221,7 @@ struct settings {
   std::chrono::milliseconds amqp_handshake_timeout{};
   std::chrono::milliseconds amqp_consumer_timeout{};
   std::chrono::milliseconds amqp_dead_letter_retry{};
+  byte_size amqp_kept_size_max;
   std::optional<listen_address> amqp_tls_listen;
   network_list amqp_proxy_trusted;
   product_name amqp_product = product_name::rabbitmq;

@@ -1,0 +1,61 @@
+#include "broker/queues/dead_letters/kept_queue.hpp"
+
+#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/queues/writing/target_capacity.hpp"
+
+#include <string>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+bool has_room_to_keep(const journal& from, queue_port& kept, keep_reason reason, std::int64_t now) {
+  if (capacity_of(from, kept, now) != capacity::free) return false;
+  if (!is_stray(reason)) return true;
+  const auto working = kept.is_proxy() ? kept.led.load() : kept.shared_from_this();
+  return !working || working->coming_size + working->ready_size < stray_size_max(*kept.rules());
+}
+
+}  // namespace
+
+keep_outcome keep(node_context& node, vhost_port& vhost, const journal& from, outgoing& next,
+                  const envelope& message, const keeping& why, std::int64_t now) {
+  const auto queue = want_kept_queue(node, vhost);
+  if (!queue) return is_upgraded_everywhere(node.schema) ? keep_outcome::not_yet : keep_outcome::no_room;
+  auto& port = port_of(*queue);
+  if (!has_room_to_keep(from, port, why.reason, now)) return keep_outcome::no_room;
+  const auto letter = make_kept_letter(message, why, std::chrono::seconds{node.clock.date_of(now) / 1000});
+  // An administrator deletes the queue just now.
+  if (!next.add(from, port, letter, now)) return keep_outcome::not_yet;
+  next.claim_capacity(*letter);
+  return keep_outcome::kept;
+}
+
+queue_ptr find_kept_queue(const vhost_port& vhost) {
+  const auto where = vhost.snapshot();
+  const auto* const found = where->find_queue(kept_queue);
+  return found != nullptr && (*found)->port ? *found : nullptr;
+}
+
+queue_ptr want_kept_queue(node_context& node, vhost_port& vhost) {
+  if (auto queue = find_kept_queue(vhost)) return queue;
+  if (!is_upgraded_everywhere(node.schema) || vhost.declares_kept_queue.exchange(true)) return nullptr;
+  vhost.post(import_topology{{kept_queue_declaration()}, [weak = vhost.weak_from_this()](const auto&) {
+                               if (const auto alive = weak.lock()) alive->declares_kept_queue = false;
+                             }});
+  return nullptr;
+}
+
+// It names its type, so that the virtual host's default does not apply.
+declare_queue kept_queue_declaration() {
+  std::string arguments;
+  encode_table({{"x-queue-type", field_value::of_string("classic")}}, arguments);
+  declare_queue command;
+  command.name = kept_queue;
+  command.durable = command.server_named = true;
+  command.arguments = arguments.substr(sizeof(std::uint32_t));
+  return command;
+}
+
+}  // namespace posthorn
