@@ -33,6 +33,18 @@ namespace json = boost::json;
 
 // The order for a group's leader is repeated with this pause, and so long. The command line waits 30 s for an answer.
 constexpr std::chrono::milliseconds repeat_pause{500}, repeat_time_max{15'000};
+// A request for actors waits so long for an election, as after a service's first deploy.
+constexpr std::chrono::milliseconds election_poll_interval{100}, election_time_max{5000};
+
+// The pause begins on the server's threads, which no longer run when its door has closed.
+template <class Handler>
+std::function<void(responder)> after_pause(std::chrono::milliseconds pause, Handler run, const call& asked) {
+  return postponed(
+      [pause, again = postponed(std::move(run), asked)](const call& same, const responder& told) {
+        same.node.cluster->after(pause, [again, told] { again(told); });
+      },
+      asked);
+}
 
 void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
   cluster.survey([&cluster, run = postponed(line.run, asked), answer] {
@@ -138,18 +150,40 @@ void run_at(found_home home, const route& line, const call& asked, const respond
             });
 }
 
-void run_at_actor_leader(const cluster_view& cluster, const route& line, const call& asked,
-                         const responder& answer) {
+// Returns the group that has no leader, in words. Otherwise it has run the request.
+using try_at_leaders = std::optional<std::string> (*)(const route&, const call&, const responder&);
+
+void run_when_elected(try_at_leaders attempt, const route& line,
+                      std::chrono::steady_clock::time_point give_up_at, const call& asked,
+                      const responder& answer) {
+  const auto group = attempt(line, asked, answer);
+  if (!group) return;
+  // A deadline is counted by the leader, so waiting here would extend it.
+  if (std::chrono::steady_clock::now() >= give_up_at || !asked.node.cluster->cut_off_because().empty() ||
+      parameter_in(asked.request.query, "deadline"))
+    return answer(
+        error_response(503, *group + " has no leader: try again, or see `posthorn cluster status`"));
+  const auto again = [attempt, &line, give_up_at](const call& same, const responder& told) {
+    run_when_elected(attempt, line, give_up_at, same, told);
+  };
+  after_pause(election_poll_interval, again, asked)(answer);
+}
+
+std::optional<std::string> try_at_actor_leader(const route& line, const call& asked,
+                                               const responder& answer) {
   const auto* const actors = asked.node.durable;
   const auto* const id = asked.find("id");
   const auto& kind = asked["kind"];
-  if (actors == nullptr || !actors->knows(kind + "/0")) return line.run(asked, answer);
+  if (actors == nullptr || !actors->knows(kind + "/0")) {
+    line.run(asked, answer);
+    return std::nullopt;
+  }
   // Any node that has the kind can list its actors, or say why an id is invalid.
   const bool is_named = id != nullptr && actors->knows(kind + '/' + *id);
-  const auto leader = cluster.home_of_actor(kind + '/' + (is_named ? *id : "0"));
-  if (leader) return run_at(leader, line, asked, answer);
-  answer(error_response(503, "the Raft group of " + in_quotes(is_named ? kind + '/' + *id : kind) +
-                                 " has no leader: try again, or see `posthorn cluster status`"));
+  const auto leader = asked.node.cluster->home_of_actor(kind + '/' + (is_named ? *id : "0"));
+  if (!leader) return "the Raft group of " + in_quotes(is_named ? kind + '/' + *id : kind);
+  run_at(leader, line, asked, answer);
+  return std::nullopt;
 }
 
 // One slow sync or an election fails a hand-over. It does no harm to ask twice, so the operator need not.
@@ -159,15 +193,10 @@ void run_at_group_leader(const route& line, std::chrono::steady_clock::time_poin
   if (!group) return line.run(asked, answer);
   if (std::chrono::steady_clock::now() >= give_up_at || !can_hand_over_soon(*group, asked))
     return run_at(group->leader, line, asked, answer);
-  const auto again = postponed(
+  const auto again_after_pause = after_pause(
+      repeat_pause,
       [&line, give_up_at](const call& same, const responder& told) {
         run_at_group_leader(line, give_up_at, same, told);
-      },
-      asked);
-  // The pause begins on the server's threads, which no longer run when its door has closed.
-  const auto again_after_pause = postponed(
-      [again](const call& same, const responder& told) {
-        same.node.cluster->after(repeat_pause, [again, told] { again(told); });
       },
       asked);
   run_at(group->leader, line, asked, [again_after_pause, answer](response told) {
@@ -308,8 +337,9 @@ response joined_pages(const cluster_view& cluster, const request& asked,
                          [&cluster](const std::string& actor) { return cluster.home_of_actor(actor); }));
 }
 
-void run_at_shard_leaders(cluster_view& cluster, const route& line, const call& asked,
-                          const responder& answer) {
+std::optional<std::string> try_at_shard_leaders(const route& line, const call& asked,
+                                                const responder& answer) {
+  auto& cluster = *asked.node.cluster;
   const auto prefix = parameter_in(asked.request.query, "prefix").value_or("");
   const auto is_selected = [&prefix](const std::string& kind) {
     return kind.starts_with(prefix) || prefix.starts_with(kind + '/');
@@ -319,19 +349,24 @@ void run_at_shard_leaders(cluster_view& cluster, const route& line, const call& 
   for (const auto& group : asked.access->groups()) {
     if (!group->is_shard() || std::none_of(group->kinds.begin(), group->kinds.end(), is_selected)) continue;
     const auto* const shard = now.find(group->id);
-    if (shard == nullptr || now.find(shard->leader) == nullptr) {
-      return answer(error_response(503, "a shard of " + in_quotes(group->service) + " (group " +
-                                            std::to_string(group->id.value) +
-                                            ") has no leader: try again, or see `posthorn cluster status`"));
-    }
+    if (shard == nullptr || now.find(shard->leader) == nullptr)
+      return "a shard of " + in_quotes(group->service) + " (group " + std::to_string(group->id.value) + ')';
     leaders.insert(*shard->leader);
   }
-  if (leaders.empty()) return run_at(home_named_by(asked), line, asked, answer);
+  if (leaders.empty()) {
+    run_at(home_named_by(asked), line, asked, answer);
+    return std::nullopt;
+  }
   std::erase_if(now.members, [&leaders](const auto& one) { return !leaders.contains(one.number); });
   const auto join = [&cluster, kept = asked.request](const auto& parts) {
     return joined_pages(cluster, kept, parts);
   };
   run_on_each(std::move(now.members), line.run, asked, asked.request, join, answer);
+  return std::nullopt;
+}
+
+void run_at_leaders(try_at_leaders attempt, const route& line, const call& asked, const responder& answer) {
+  run_when_elected(attempt, line, std::chrono::steady_clock::now() + election_time_max, asked, answer);
 }
 
 }  // namespace
@@ -348,10 +383,10 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::named_node: return run_at_named_node(line, asked, answer);
     case answered::everywhere:
     case answered::joined: return run_on_all(*cluster, line, asked, answer);
-    case answered::actor_leader: return run_at_actor_leader(*cluster, line, asked, answer);
+    case answered::actor_leader: return run_at_leaders(try_at_actor_leader, line, asked, answer);
     case answered::described:
       return run_on_each(cluster->summary().members, line.run, asked, asked.request, joined_openapi, answer);
-    case answered::shards: return run_at_shard_leaders(*cluster, line, asked, answer);
+    case answered::shards: return run_at_leaders(try_at_shard_leaders, line, asked, answer);
   }
 }
 

@@ -18,9 +18,10 @@ template <class Handler>
 std::function<void(responder)> postponed(Handler run, const call& asked) {
   return [run, &node = asked.node, kept = std::make_shared<const request>(asked.request),
           values = asked.values, who = asked.who, later = asked.later, samples = asked.samples,
-          imports = asked.imports, external = asked.external](responder answer) {
-    (*later)([run, &node, kept, values, who, later, samples, imports, external, answer = std::move(answer)] {
-      run({node, *kept, values, who, node.administration.access(), later, samples, imports, external},
+          imports = asked.imports, external = asked.external, holder = asked.holder](responder answer) {
+    (*later)([run, &node, kept, values, who, later, samples, imports, external, holder,
+              answer = std::move(answer)] {
+      run({node, *kept, values, who, node.administration.access(), later, samples, imports, external, holder},
           answer);
     });
   };

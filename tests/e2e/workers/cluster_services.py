@@ -1,4 +1,5 @@
 """Stored services in a cluster, a backup and a standby site: docs/operating/workers.md."""
+from applications import GUEST, call, request
 from cluster_backup import back_up, found_with
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD, SPREAD_SOON, wait_for
@@ -7,7 +8,7 @@ from harness import equal, poll, require
 from older_release import upgrade
 from replicas import WITHIN, wait_whole
 from services import STOCK, delete_and_register_again, register, releases, serve, shop, stop
-from worker_client import actor, body, caller, connection
+from worker_client import actor, body, caller, connection, manifest, worker
 
 NAMES = [f"stock/{number}" for number in range(12)]
 WITH_CART = shop("2", [STOCK, actor("cart", "add")])
@@ -50,6 +51,19 @@ def test_a_deploy_reaches_all_nodes_and_transfers_no_leadership(t):
     stop(two, second)
     equal(three.posthorn("services", "use", "shop", "1").returncode, 0)
     delete_and_register_again(t, three, lambda: None)
+
+
+def test_the_first_calls_of_a_new_service_wait_for_its_leaders(t):
+    """A call token allows no more after that wait than before it."""
+    group = cluster(t)
+    allowed = [{"kind": f"kind{number}", "prefix": "own", "handlers": ["add"]} for number in range(12)]
+    holder = {"Authorization": "Bearer " + request(group[0], "POST", "/api/tokens", {"subject": "anna", "allow": allowed}, GUEST).body["token"]}
+    for number in range(12):
+        node, kind = group[number % 3], f"kind{number}"
+        worker(t, node, manifest(f"service{number}", actor(kind, "add"), shards=8))
+        if number % 2:
+            equal(request(node, "POST", f"/actors/{kind}/other/add?wait=0", user=None, headers=holder).status, 403)
+        equal([call(each, f"{kind}/{each.name}/add?wait=0", user=GUEST).status for each in group], [202] * 3)
 
 
 def test_a_service_moves_from_one_node_to_a_cluster_and_through_a_backup(t):

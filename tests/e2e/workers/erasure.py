@@ -89,7 +89,8 @@ def check_erasure(t: Any, node: Any, other: Any) -> None:
 
 
 def start_tree(node: Any, name: str, **more: Any) -> None:
-    call(node, f"tree/{name}/start?wait=0", {"text": SECRET, **more}, user=GUEST)
+    started = call(node, f"tree/{name}/start?wait=0", {"text": SECRET, **more}, user=GUEST)
+    require(started.status in (200, 202), started)
     poll("both leaves exist", lambda: sum(name in each for each in names(node, "leaf")) == 2, WITHIN)
 
 
