@@ -37,6 +37,7 @@
 #include <algorithm>
 #include <fstream>
 #include <future>
+#include <set>
 
 namespace posthorn::cluster {
 
@@ -56,6 +57,11 @@ bool has_content(const node_context& node, const recovered_store& recovered) {
   const auto actors = node.store.actor_paths(actor_registry::path_of(""), "", 1);
   return !recovered.vhosts.empty() || !recovered.bin.empty() || !actors || !actors->empty() ||
          std::any_of(recovered.access.begin(), recovered.access.end(), is_own);
+}
+
+std::size_t founder_count_of(const cluster_settings& settings) {
+  if (settings.nodes.empty() && !settings.discovery.source.empty()) return settings.discovery.expected_nodes;
+  return std::set(settings.nodes.begin(), settings.nodes.end()).size();
 }
 
 result<void> mark_as_member(const std::filesystem::path& file) {
@@ -224,6 +230,7 @@ private:
     for (const auto& one : groups_->figures()) {
       for (const auto& replica : one.replicas) {
         if (replica.votes) made.voters[one.id].push_back(replica.node);
+        if (replica.is_behind) made.behind.emplace(one.id, replica.node);
       }
     }
     return made;
@@ -274,6 +281,7 @@ private:
     // While a member is down, these entries alone must not raise the memory alarm of a small node.
     if (memory_max_ != 0)
       limits.trailing_size_max = std::min<std::size_t>(limits.trailing_size_max, memory_max_ / 8);
+    limits.founder_count = founder_count_of(settings_);
     if (settings_.spreads) limits.spread_after = settings_.spread_after;
     groups_ = make_journal_groups(
         {.network = *links_,

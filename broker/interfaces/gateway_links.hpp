@@ -10,8 +10,10 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace posthorn {
@@ -21,6 +23,7 @@ struct cluster_outline {
   std::string id{};
   std::string host{}, zone{};  // of this node
   std::map<group_id, std::vector<node_number>> voters{};
+  std::set<std::pair<group_id, node_number>> behind{};  // these replicas are not in sync with their leaders
 };
 
 class gateway_links {

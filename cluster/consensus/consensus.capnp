@@ -174,6 +174,7 @@ struct GroupsFrame {  # groups_frame
     replicasMayMove @7 :Bool;
     changing @8 :Bool;
     handingOver @9 :Bool;
+    behind @10 :List(UInt64);
   }
   struct Check {  # replica_check
     groupId @0 :UInt64;

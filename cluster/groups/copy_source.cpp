@@ -51,6 +51,7 @@ void copy_source::send_piece() {
   const auto size_max = node_.settings.in_flight_size_max / 2;
   copy_piece piece{.data = slice_.data.substr(offset_, size_max)};
   offset_ += piece.data.size();
+  sent_size_ += piece.data.size();
   piece.rest = slice_.data.size() - offset_;
   piece.number = ++sent_count_;
   phase_ = phase::sending;

@@ -23,6 +23,8 @@ public:
   void work();
   // Returns the log index from which the replica will need entries.
   [[nodiscard]] std::uint64_t needed_from() const noexcept { return asked_.carried; }
+  // Returns the bytes of all slices that were sent.
+  [[nodiscard]] std::uint64_t sent_size() const noexcept { return sent_size_; }
 
 private:
   enum class phase : std::uint8_t { idle, between_slices, reading, sending };
@@ -38,7 +40,7 @@ private:
   store_id to_;
 
   phase phase_ = phase::idle;
-  std::uint64_t serial_ = 0, sent_count_ = 0;
+  std::uint64_t serial_ = 0, sent_count_ = 0, sent_size_ = 0;
   copy_request asked_;        // its `received` and `name` advance with each slice
   std::uint64_t offset_ = 0;  // of the next piece within its slice
   std::shared_ptr<const std::string> kept_;

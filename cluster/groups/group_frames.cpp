@@ -66,6 +66,9 @@ frame to_frame(const groups_frame& sent) {
       to.setChanging(one.mobility.is_changing);
       to.setHandingOver(one.mobility.is_handing_over);
       to_wire(one.replicas, to.initReplicas(list_size(one.replicas)));
+      if (one.behind.empty()) continue;
+      auto behind = to.initBehind(list_size(one.behind));
+      for (unsigned place = 0; place < behind.size(); ++place) behind.set(place, one.behind[place].value);
     }
   }));
 }
@@ -87,7 +90,7 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
       made.checks.push_back({{one.getGroupId()}, one.getIndex(), one.getMessages(), one.getHash()});
     if (!root.hasClaims()) return;
     made.claims.emplace();
-    for (const auto one : root.getClaims())
+    for (const auto one : root.getClaims()) {
       made.claims->push_back({{one.getGroupId()},
                               one.getTerm(),
                               one.getCommit(),
@@ -95,6 +98,8 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
                               one.getSettled(),
                               {one.getWeight(), one.getLeadMayMove(), one.getReplicasMayMove(),
                                one.getChanging(), one.getHandingOver()}});
+      for (const auto store : one.getBehind()) made.claims->back().behind.push_back({store});
+    }
   };
   if (const auto read = read_tailed<wire::GroupsFrame>(octets_in(from), fill); !read) return read.error();
   return made;

@@ -36,6 +36,7 @@ struct leader_claim {
   replica_set replicas{};
   bool is_settled = false;  // this replica set is committed
   group_mobility mobility{};
+  std::vector<store_id> behind{};  // these replicas are not in sync: see `follower_sync`
 };
 
 struct groups_frame {

@@ -1,6 +1,8 @@
 #include "cluster/groups/group_leader.hpp"
 
+#include <algorithm>
 #include <tuple>
+#include <utility>
 
 namespace posthorn::cluster {
 namespace {
@@ -30,16 +32,22 @@ std::optional<replica_set> with_standbys(std::optional<replica_set> planned, con
 
 }  // namespace
 
-group_leader::group_leader(group_context& node, const group_definition& group, consensus& raft)
+group_leader::group_leader(group_context& node, const group_definition& group, consensus& raft,
+                           const leader_claim& last)
     : node_{node},
       group_{group},
       raft_{raft},
       term_{raft.term()},
+      first_index_{raft.last_index()},
       epoch_{raft.last_index()},
       begun_at_{node.nodes.awake_time()},
       trailing_max_{node.settings.trailing_size_max} {
   progress_at_ = begun_at_;
   await_earlier_leases();
+  for (const auto& one : last.replicas) {
+    if (node.nodes.reaches(one.store) && std::count(last.behind.begin(), last.behind.end(), one.store) == 0)
+      syncs_.emplace(one.store, follower_sync{true});
+  }
 }
 
 // --- events ---
@@ -55,12 +63,29 @@ void group_leader::on_appended(const raft_note& note) {
   one.echo = std::max(one.echo, time{static_cast<time::rep>(note.echo)});
   one.lacks_store = note.lacks_store;
   advance(one, raft_.match_of(note.peer));
+  // A new leader learns the commit index only with its first entry.
+  if (raft_.commit_index() >= first_index_) follow_sync(note.peer);
+}
+
+void group_leader::follow_sync(store_id other) {
+  auto& sync = syncs_[other];
+  const bool was_in_sync = sync.is_in_sync();
+  if (gets_copy(other)) {
+    sync = follower_sync{};
+  } else {
+    sync.on_progress(raft_.match_of(other), raft_.commit_index(), node_.nodes.awake_time(),
+                     2 * (node_.nodes.round_trip_to(other) + node_.nodes.write_time_of(other)));
+  }
+  if (sync.is_in_sync() != was_in_sync) node_.has_news = true;
 }
 
 void group_leader::on_tick(std::size_t trailing_max) {
   trailing_max_ = trailing_max;
   is_plan_due_ = true;
   choose_lease_extension();
+  for (const auto& [store, sync] : syncs_) {
+    if (sync.is_in_sync() && store != node_.nodes.self()) follow_sync(store);
+  }
   const auto done = std::min(raft_.commit_index(), raft_.written_index());
   if (std::exchange(commit_at_tick_, done) != done || done == raft_.last_index())
     progress_at_ = node_.nodes.awake_time();
@@ -157,6 +182,9 @@ void group_leader::begin_anew() {
 std::string group_leader::obstacle() const {
   auto& nodes = node_.nodes;
   const auto long_ago = nodes.awake_time() - stall_time;
+  if (held_back_since_.value_or(long_ago) < long_ago)
+    return "the leader confirms nothing until a majority of the " + std::to_string(intended_count()) +
+           " intended replicas has it: start the other nodes, or free space on them";
   const bool lacks_commit = progress_at_ < long_ago;
   if (!lacks_commit && lease_wanted_since_.value_or(long_ago) >= long_ago) return {};
   std::string out =
@@ -286,6 +314,68 @@ bool group_leader::gets_copy(store_id other) const {
   return found != followers_.end() && found->second.lacks_store;
 }
 
+bool group_leader::is_answered_by(store_id other) const {
+  const auto now = node_.nodes.awake_time();
+  return raft_.answers(other, now) ||
+         (!followers_.contains(other) && node_.nodes.reaches(other) && now - begun_at_ < group_silence_max);
+}
+
+std::vector<store_id> group_leader::replicas_behind() const {
+  std::vector<store_id> out;
+  for (const auto& one : raft_.replicas()) {
+    const auto found = syncs_.find(one.store);
+    if (one.store != node_.nodes.self() && (found == syncs_.end() || !found->second.is_in_sync()))
+      out.push_back(one.store);
+  }
+  return out;
+}
+
+// --- the majority of the intended replicas ---
+
+std::size_t group_leader::awaited_founder_count() const {
+  const auto& all = node_.nodes.members();
+  const auto joined = all.removed.size() + static_cast<std::size_t>(std::ranges::count(
+                                               all.members, /*is_standby=*/false, &member::is_standby));
+  return std::max(node_.settings.founder_count, joined) - joined;
+}
+
+// The members that a recovery has done without are not waited for.
+std::size_t group_leader::intended_count() const {
+  const auto& nodes = node_.nodes;
+  const auto may_have_replica = [&](const member& one) {
+    return one.keeps_queues && !one.is_standby && !nodes.condition_of(one.store).is_leaving &&
+           (!group_.is_filled || nodes.hears(one.store));
+  };
+  const auto keepers = awaited_founder_count() + static_cast<std::size_t>(std::ranges::count_if(
+                                                     nodes.members().members, may_have_replica));
+  return group_.chosen.empty() ? voter_count_for(group_.size, keepers)
+                               : std::min(group_.chosen.size(), keepers);
+}
+
+// Such a group had its content on fewer disks before, and would stand still for as long as the copy takes.
+bool group_leader::sends_large_copy() const {
+  return std::ranges::any_of(followers_, [this](const auto& one) {
+    const auto& [store, its] = one;
+    return its.copy && its.copy->sent_size() > node_.settings.awaited_copy_size_max &&
+           !votes_in(raft_.replicas(), store) && node_.nodes.hears(store) && !node_.nodes.is_standby(store);
+  });
+}
+
+bool group_leader::holds_back(std::uint64_t index) {
+  const auto holders = std::ranges::count_if(raft_.replicas(), [&](const replica& one) {
+    return one.votes && (one.store == node_.nodes.self() || raft_.match_of(one.store) >= index);
+  });
+  const auto is_majority_of = [holders](std::size_t count) { return std::cmp_greater(2 * holders, count); };
+  // The first test is the cheap one, and holds for most groups.
+  if ((group_.size != 0 && group_.chosen.empty() && is_majority_of(group_.size)) ||
+      is_majority_of(intended_count()) || sends_large_copy()) {
+    held_back_since_.reset();
+  } else if (!held_back_since_) {
+    held_back_since_ = node_.nodes.awake_time();
+  }
+  return held_back_since_.has_value();
+}
+
 // --- handing over ---
 
 bool group_leader::could_lead(store_id other) const {
@@ -412,6 +502,7 @@ std::vector<planned_store> group_leader::planned_stores() const {
     one.zone = nodes.standing_of(one.store).zone;
   }
   std::erase_if(stores, [&nodes](const planned_store& one) { return nodes.is_standby(one.store); });
+  stores.insert(stores.end(), awaited_founder_count(), planned_store{.answers = false});
   return stores;
 }
 
@@ -461,6 +552,7 @@ void group_leader::follow_roster() {
     return;
   }
   std::erase_if(followers_, [&next](const auto& one) { return !is_among(*next, one.first); });
+  std::erase_if(syncs_, [&next](const auto& one) { return !is_among(*next, one.first); });
   raft_.change_replicas(std::move(*next), {}, now);
   node_.has_news = true;
 }

@@ -11,6 +11,7 @@
 
 #include "cluster/groups/change_joiner.hpp"
 #include "cluster/groups/copy_source.hpp"
+#include "cluster/groups/follower_sync.hpp"
 #include "cluster/groups/replica_plan.hpp"
 
 namespace posthorn::cluster {
@@ -19,12 +20,13 @@ class group_leader {
 public:
   using time = std::chrono::milliseconds;
 
-  // The log must end with the entry that begins the term.
-  group_leader(group_context& node, const group_definition& group, consensus& raft);
+  // The log must end with the entry that begins the term. The `last` claim says which replicas were in sync.
+  group_leader(group_context& node, const group_definition& group, consensus& raft, const leader_claim& last);
 
   void on_appended(const raft_note& note);
   void on_request(store_id from, std::uint64_t serial, copy_request asked);
   void on_carried_out(std::uint64_t index, const group_entry& entry);
+  void on_lost(store_id other) { syncs_.erase(other); }
   void on_session_ended();
   void lead_anew();
   // Sends heartbeats, unless the lease is valid or was requested a moment ago.
@@ -58,6 +60,12 @@ public:
   [[nodiscard]] std::string obstacle() const;
   [[nodiscard]] std::uint64_t needed_from() const;
   [[nodiscard]] bool gets_copy(store_id other) const;
+  // A new leader gives the nodes that it reaches a moment for their first reply.
+  [[nodiscard]] bool is_answered_by(store_id other) const;
+  [[nodiscard]] std::vector<store_id> replicas_behind() const;
+  // Returns true if the committed change at this index must wait until a majority of the intended replicas has it.
+  // Raft's majority is a smaller one while the group has fewer voters than it should.
+  [[nodiscard]] bool holds_back(std::uint64_t index);
   // Moves out the change whose first piece is at this index, if this leader split a change into entries
   // there.
   [[nodiscard]] change_ptr take_spread(std::uint64_t index);
@@ -72,6 +80,7 @@ private:
   };
 
   void advance(follower& one, std::uint64_t position);
+  void follow_sync(store_id other);
   void append_waiting();
   void begin_anew();
   // These four are defined in group_leader_lease.cpp.
@@ -88,18 +97,21 @@ private:
   [[nodiscard]] bool could_lead(store_id other) const;
   [[nodiscard]] bool is_heir(store_id other) const;
   [[nodiscard]] store_id best_successor(bool heirs_only = false) const;
+  [[nodiscard]] std::size_t awaited_founder_count() const;
+  [[nodiscard]] std::size_t intended_count() const;
+  [[nodiscard]] bool sends_large_copy() const;
   [[nodiscard]] std::vector<planned_store> planned_stores() const;
   [[nodiscard]] std::optional<replica_set> plan_replicas();
 
   group_context& node_;
   const group_definition& group_;
   consensus& raft_;
-  std::uint64_t term_;
+  std::uint64_t term_, first_index_;
   time earlier_leases_end_{0}, next_lease_request_{0};
   time wanted_extension_{0}, extended_lease_end_{0};
   // These go by `awake_time`.
   time extension_needed_at_{0}, progress_at_{0};
-  std::optional<time> lease_wanted_since_;
+  std::optional<time> lease_wanted_since_, held_back_since_;
   std::uint64_t commit_at_tick_ = 0;
 
   phase phase_ = phase::starting;
@@ -113,6 +125,7 @@ private:
   std::size_t trailing_max_;
 
   std::map<store_id, follower> followers_;
+  std::map<store_id, follower_sync> syncs_;  // a replica without an entry is behind
   std::optional<replica_move> move_;
   std::optional<time> misplaced_since_;  // see `has_misplaced_replica`
   store_id successor_{};

@@ -21,6 +21,10 @@ struct group_settings {
   std::optional<std::chrono::milliseconds> spread_after{};
   // A node with little to do sends heartbeats only at each `quiet_tick`, and gets its leases on request.
   bool slows_when_quiet = false;
+  // The cluster was to be founded by this many nodes. Those that have not joined yet count as intended replicas.
+  std::size_t founder_count = 0;
+  // Changes wait for a new replica that a majority needs, until its copy has exceeded this many bytes.
+  std::size_t awaited_copy_size_max = std::size_t{16} << 20U;
 };
 
 struct group_parts {

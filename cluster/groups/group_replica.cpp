@@ -49,6 +49,10 @@ group_replica::group_replica(group_context& node, group_definition definition, g
     for (const auto store : group_.founders) claim_.replicas.push_back({store, true});
   }
   settled_ = claim_.replicas;
+  // Only the founders of a new group are known to be in sync.
+  if (raft_.term() > 1) {
+    for (const auto& one : claim_.replicas) claim_.behind.push_back(one.store);
+  }
   if (raft_.term() == 1 && group_.founders.front() != node.nodes.self())
     raft_.stand_at(node.nodes.awake_time() + group_silence_max);
   if (raft_.lacks_store()) {
@@ -163,6 +167,7 @@ void group_replica::on_reached() {
 void group_replica::on_lost(store_id other) {
   raft_.on_lost(other, node_.nodes.awake_time());
   if (other == claimant_) claimant_ = {};
+  if (leader_) leader_->on_lost(other);
   if (copy_) copy_->on_lost(other);
   node_.wake(group_.id);
 }
@@ -223,7 +228,7 @@ void group_replica::follow_role() {
   }
   if (!raft_.leads()) return;
   if (!leader_) {
-    leader_ = std::make_unique<group_leader>(node_, group_, raft_);
+    leader_ = std::make_unique<group_leader>(node_, group_, raft_, claim_);
     node_.say(severity::info, group_.id, "this node is the leader in term " + std::to_string(raft_.term()));
     node_.has_news = true;
   }
@@ -232,6 +237,7 @@ void group_replica::follow_role() {
   claim_.term = raft_.term();
   claim_.commit = raft_.commit_index();
   claim_.replicas = raft_.replicas();
+  claim_.behind = leader_->replicas_behind();
   claim_.is_settled = raft_.are_replicas_committed();
   if (claim_.is_settled) settled_ = claim_.replicas;
 }
@@ -318,6 +324,7 @@ bool group_replica::apply_joined() {
     node_.awaiting_causes.insert(group_.id);
     return false;
   }
+  if (unapplied_ && leader_ && leader_->holds_back(joined_)) return false;
   carried_ = joined_;
   give_to_store(std::exchange(unapplied_, nullptr));
   fault_site("raft.applied", role());
@@ -427,6 +434,7 @@ group_figures group_replica::figures() const {
     made.lease_time = leader_->lease_time();
     made.obstacle = leader_->obstacle();
   }
+  made.wants_copies = group_.chosen.empty() ? group_.size != 1 : group_.chosen.size() > 1;
   if (is_among(claim_.replicas, node_.nodes.self())) made.held = copy_ ? 0 : carried_;
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);
@@ -434,8 +442,9 @@ group_figures group_replica::figures() const {
     // An operator may count on a vote only when its promotion is committed.
     auto& one = made.replicas.emplace_back(
         group_figures::replica_figures{*number, votes && votes_in(settled_, store)});
+    one.is_behind = std::count(claim_.behind.begin(), claim_.behind.end(), store) != 0;
     if (leading() == nullptr) continue;
-    one.answers = raft_.answers(store, node_.nodes.awake_time());
+    one.answers = leader_->is_answered_by(store);
     one.gets_copy = leader_->gets_copy(store) || node_.nodes.is_damaged(store, group_.id);
     one.lag = raft_.commit_index() - std::min(raft_.commit_index(), raft_.match_of(store));
   }

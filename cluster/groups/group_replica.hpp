@@ -111,7 +111,7 @@ private:
   std::uint64_t joined_ = 0, carried_ = 0;
   std::uint64_t carried_size_ = 0;
   change_joiner joiner_;
-  change_ptr unapplied_;  // This change ends at `joined_`. Only a standby keeps it for long.
+  change_ptr unapplied_;  // This change ends at `joined_`. A standby or a leader may hold it back.
   std::uint64_t needed_from_ = 0;
   std::size_t trailing_max_;
 

@@ -28,6 +28,7 @@ struct group_figures {
   struct replica_figures {
     node_number node{};
     bool votes = false;
+    bool is_behind = false;  // it is not in sync: see `follower_sync`
     // Only the leader knows these.
     bool answers = false, gets_copy = false;
     std::uint64_t lag = 0;  // in entries
@@ -43,6 +44,7 @@ struct group_figures {
   std::optional<std::uint64_t> held{};
   std::chrono::milliseconds lease_time{0};  // 0 unless this node leads
   std::string obstacle{};  // Says what this leader has been waiting for. Empty while it makes progress.
+  bool wants_copies = false;  // it is defined with more than one replica
 };
 
 // The measured speed of the other members. Timeouts grow with it.
@@ -81,7 +83,7 @@ public:
     std::function<void(group_id, std::uint64_t epoch)> on_begun{};
     // The lead has obtained or extended its lease. All leases of earlier leads have expired by then.
     std::function<void(group_id)> on_lease{};
-    // The oldest submitted change is committed and applied.
+    // The oldest submitted change is committed, on a majority of the intended replicas, and applied.
     std::function<void(group_id)> on_committed{};
     // `can_submit` may have become true.
     std::function<void(group_id)> on_room{};

@@ -37,15 +37,16 @@ bool leaves_majority(const planned_store& voter, const store_counts& count) {
 }
 
 role next_role(const planned_store& one, const store_counts& count, unsigned size) {
-  const auto wanted = size != 0 && size <= count.all ? size : (count.all - 1) | 1U;
+  const auto wanted = voter_count_for(size, count.all);
   if (one.has == role::none)
     return one.stays && one.answers && count.voters + count.learners < wanted ? role::learner : role::none;
   if (one.has == role::learner) {
     if (!one.stays || count.voters >= wanted) return role::none;
     // A learner that is silent gives way to a node that runs.
     if (!one.answers && count.free > 0 && count.voters + count.learners >= wanted) return role::none;
-    // An even number of voters fails more easily, so it lasts only a moment.
-    const bool is_due = count.votes % 2 == 0 || count.ready >= 2 || count.voters + 1 == wanted;
+    // An even number of voters fails more easily, so it lasts only a moment, unless no confirm is possible without it.
+    const bool is_due =
+        count.votes % 2 == 0 || count.ready >= 2 || count.voters + 1 == wanted || count.voters <= wanted / 2;
     return one.has_caught_up && is_due ? role::voter : role::learner;
   }
   // A silent voter goes first when there are too many.
@@ -113,6 +114,11 @@ bool is_idle_voter(const planned_store& one) {
 }
 
 }  // namespace
+
+std::size_t voter_count_for(unsigned size, std::size_t node_count) noexcept {
+  if (size != 0 && size <= node_count) return size;
+  return node_count == 0 ? 0 : (node_count - 1) | 1U;
+}
 
 std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size) {
   const auto count = count_stores(stores);

@@ -1,14 +1,15 @@
 // Decides the next step that adapts the replicas of a group to the members of the cluster.
 //
-// A group grows to an odd number of voters. It never drops a healthy voter only because their number has
-// become even.
+// A group grows to an odd number of voters, but accepts an even one that it needs for a majority of the intended
+// replicas. It never drops a healthy voter only because their number has become even.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
 
 namespace posthorn::cluster {
 
-// A store that is a member of the cluster or a replica of the group, as the leader sees it.
+// A store that is a member of the cluster or a replica of the group, as the leader sees it. A founder that has not
+// joined yet has the store 0, and does not answer.
 struct planned_store {
   enum class role : std::uint8_t { none, learner, voter };
   store_id store{};
@@ -27,6 +28,8 @@ struct replica_move {
   store_id from{}, to{};
 };
 
+// Returns the number of voters that a group of this size should have, if that many nodes can have a replica.
+[[nodiscard]] std::size_t voter_count_for(unsigned size, std::size_t node_count) noexcept;
 // New replicas are chosen from the zones that have the fewest, and then in the order of `stores`. A step that
 // removes the leader needs a leadership transfer first.
 [[nodiscard]] std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size);

@@ -193,8 +193,11 @@ private:
     }
     for (const auto node : replicas_of(partition, cluster)) {
       result.replicas.push_back(brokers.id_of(node));
-      (brokers.is_up(node) ? result.in_sync_replicas : result.offline_replicas)
-          .push_back(brokers.id_of(node));
+      if (!brokers.is_up(node)) {
+        result.offline_replicas.push_back(brokers.id_of(node));
+      } else if (hub_.config.single_address || !cluster.behind.contains({partition.group, node})) {
+        result.in_sync_replicas.push_back(brokers.id_of(node));
+      }
     }
     return result;
   }

@@ -7,11 +7,12 @@ namespace posthorn::peers {
 namespace {
 
 void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) {
-  std::uint64_t led = 0, leaderless = 0, lacking = 0, lag_max = 0, terms = 0;
+  std::uint64_t led = 0, leaderless = 0, lacking = 0, alone = 0, lag_max = 0, terms = 0;
   for (const auto& group : cluster.groups) {
     terms += group.term;
     if (!group.leader) ++leaderless;
     if (group.lacks_replicas()) ++lacking;
+    if (group.has_one_replica()) ++alone;
     if (const auto* const leader = cluster.find(group.leader); leader == nullptr || !leader->is_self)
       continue;
     ++led;
@@ -23,6 +24,8 @@ void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) 
             leaderless);
   out.gauge("posthorn_cluster_groups_short_of_replicas", "Raft groups with an unreachable voting replica.",
             lacking);
+  out.gauge("posthorn_cluster_groups_with_one_replica",
+            "Raft groups that have one replica and should have more.", alone);
   out.gauge("posthorn_cluster_group_terms", "Increases with each leader election in a Raft group.", terms);
   out.gauge("posthorn_cluster_replica_lag_max",
             "Entries that the slowest replica lacks, in the groups that this node leads.", lag_max);

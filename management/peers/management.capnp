@@ -120,6 +120,7 @@ struct Management {  # topic management: a question, or the answer with its id
     running @3 :Bool;
     getsCopy @4 :Bool;
     lag @5 :UInt64;  # entries
+    behind @6 :Bool;
   }
 
   struct Listener {

@@ -348,6 +348,7 @@ void put(Management::Replica::Builder to, const http::replica_summary& from) {
   to.setName(as_data(from.name));
   to.setVotes(from.votes);
   to.setRunning(from.is_running);
+  to.setBehind(from.is_behind);
   to.setGetsCopy(from.gets_copy);
   to.setLag(from.lag);
 }
@@ -356,6 +357,7 @@ void get(Management::Replica::Reader from, http::replica_summary& to) {
   to.name = text_of(from.getName());
   to.votes = from.getVotes();
   to.is_running = from.getRunning();
+  to.is_behind = from.getBehind();
   to.gets_copy = from.getGetsCopy();
   to.lag = from.getLag();
 }

@@ -17,6 +17,8 @@ struct replica_summary {
   node_number node{};
   std::string name{};  // empty if the node was forgotten, and its replica is not replaced yet
   bool votes = false, is_running = false;
+  bool is_behind =
+      false;  // it lacks entries that were committed a while ago, or has not shown that it has them
   // Only the leader knows these.
   bool gets_copy = false;
   std::uint64_t lag = 0;  // entries
@@ -28,6 +30,7 @@ struct group_summary {
   std::uint64_t term = 0, committed = 0;
   std::vector<replica_summary> replicas{};
   double lease_seconds = 0;  // only on the leader
+  bool wants_copies = false;  // it is defined with more than one replica
 
   // Returns true if the voters that satisfy `fits` are a majority.
   template <class Fits>
@@ -40,10 +43,10 @@ struct group_summary {
     return std::any_of(replicas.begin(), replicas.end(),
                        [node](const auto& one) { return one.votes && one.node == node; });
   }
-  // Returns true if the group is unavailable while `node` is stopped.
+  // Returns true if the group is unavailable while `node` is stopped. Without a leader, no replica is known to be in sync.
   [[nodiscard]] bool stops_without(node_number node) const {
-    return has_voter(node) && !has_majority_of([node](const auto& one) {
-             return one.node != node && one.is_running && !one.gets_copy;
+    return has_voter(node) && !has_majority_of([this, node](const auto& one) {
+             return leader && one.node != node && one.is_running && !one.gets_copy && !one.is_behind;
            });
   }
   // Returns true if the group can never regain a majority once `node` is gone for good.
@@ -54,6 +57,10 @@ struct group_summary {
   [[nodiscard]] bool lacks_replicas() const {
     return std::any_of(replicas.begin(), replicas.end(),
                        [](const auto& one) { return one.votes && !one.is_running; });
+  }
+  // Returns true if the group confirms from one disk, although it is defined with more.
+  [[nodiscard]] bool has_one_replica() const {
+    return wants_copies && leader && std::ranges::count(replicas, true, &replica_summary::votes) == 1;
   }
   // Returns the node on which the group's queues are shown: the leader, or else a node without which they are
   // lost.

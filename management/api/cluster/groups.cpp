@@ -70,8 +70,10 @@ void take_leaders_word(cluster_summary& cluster) {
     for (const auto& told : member.report->led_groups) {
       for (auto& group : cluster.groups) {
         if (group.id != told.id || told.term < group.term) continue;
-        group = told;
         group.leader = member.number;
+        group.term = told.term;
+        group.committed = told.committed;
+        group.replicas = told.replicas;
       }
     }
   }
@@ -90,6 +92,7 @@ json::object group_as_json(const group_summary& group, const cluster_summary& cl
     shown["node"] = one.name.empty() ? json::value(nullptr) : json::value(text_of(one.name));
     shown["votes"] = one.votes;
     shown["running"] = one.is_running;
+    shown["in_sync"] = leader != nullptr && one.is_running && !one.is_behind && !one.gets_copy;
     shown["gets_copy"] = one.gets_copy;
     shown["lag"] = leader != nullptr && leader->report ? json::value(one.lag) : json::value(nullptr);
   }
@@ -131,6 +134,15 @@ std::vector<problem_summary> problems_of_groups(const cluster_summary& cluster) 
          groups_have(lacking) +
              " an unreachable replica: the affected queues and actors continue on the other replicas",
          remedy, 0, lacking});
+  }
+  if (const auto alone = static_cast<std::uint64_t>(
+          std::ranges::count_if(cluster.groups, &group_summary::has_one_replica))) {
+    out.push_back(
+        {"one_replica", "cluster",
+         groups_have(alone) + " only one replica: the affected queues and actors are lost with its disk",
+         "run at least three nodes that keep queues, and wait until `posthorn cluster status` shows "
+         "their replicas",
+         0, alone});
   }
   return out;
 }
