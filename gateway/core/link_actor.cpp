@@ -101,8 +101,12 @@ private:
                                  /*persistent=*/true, one.body, {}, checked_source(one));
     const auto address = queue.empty() ? message : make_envelope("", queue, {}, false, {});
     route(*exchange, *address);
-    if (targets_.empty() && is_mandatory)
-      return stop(outcome::failed, "no queue " + quoted_name(address->routing_key()));
+    if (targets_.empty() && is_mandatory) {
+      // A link that fails connects again, and declares its queue.
+      if (address->exchange().empty())
+        return stop(outcome::failed, "no queue " + quoted_name(address->routing_key()));
+      return stop(outcome::blocked, "there is no route for " + route_detail(one.exchange, one.routing_key));
+    }
     if (!has_capacity()) return false;
     // The connection has counted the parcel as one message against the quota.
     if (!std::exchange(is_first_, false) && node_.quotas->is_in_use() &&

@@ -1,7 +1,9 @@
 #include "gateway/links/link_client.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/telemetry/discards.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/routing/delayed.hpp"
 
 #include <algorithm>
 
@@ -116,12 +118,14 @@ void link_client::on_channel_method(std::uint16_t channel, const any_method& wha
   } else if (const auto* const ack = std::get_if<method::basic_ack>(&what)) {
     if (on_confirm) on_confirm(ack->multiple ? 0 : ack->delivery_tag, ack->delivery_tag, true);
   } else if (const auto* const nack = std::get_if<method::basic_nack>(&what)) {
+    rejection_ = usual_rejection;
     if (on_confirm) on_confirm(nack->multiple ? 0 : nack->delivery_tag, nack->delivery_tag, false);
   } else if (const auto* const returned = std::get_if<method::basic_return>(&what)) {
     if (!on_returned) fail("no queue " + in_quotes(returned->routing_key));
-    on_returned(returned->exchange, returned->routing_key);
     incoming_.expected = incoming_message::part::header;
     incoming_.is_returned = true;
+    incoming_.exchange = returned->exchange;
+    incoming_.routing_key = returned->routing_key;
   } else if (std::holds_alternative<method::basic_cancel>(what)) {
     if (on_cancelled) on_cancelled();
   } else {
@@ -196,10 +200,22 @@ void link_client::on_content(const amqp091::frame& frame) {
   if (body.size() > in.size) fail("it sent a body that is longer than announced");
   if (body.size() < in.size) return;
   in.expected = part::none;
-  if (!std::exchange(in.is_returned, false) && on_delivery)
-    on_delivery(in.tag, {0, in.redelivered, in.exchange, in.routing_key,
-                         std::as_bytes(std::span{in.properties}), body});
+  const parcel_message message{
+      0, in.redelivered, in.exchange, in.routing_key, std::as_bytes(std::span{in.properties}), body};
+  if (std::exchange(in.is_returned, false)) {
+    on_return(message);
+  } else if (on_delivery) {
+    on_delivery(in.tag, message);
+  }
   std::string{}.swap(in.body);
+}
+
+void link_client::on_return(const parcel_message& message) {
+  // RabbitMQ's delayed message exchange returns each message that it has stored, so a retry would never end.
+  const bool may_be_stored = !supports_parcels_ && delay_of(message.properties) > 0;
+  if (!on_unroutable || may_be_stored) return on_returned(message.exchange, message.routing_key);
+  rejection_ = one_line("there is no route for " + route_detail(message.exchange, message.routing_key));
+  on_unroutable(message);
 }
 
 void link_client::acknowledge_up_to(std::uint64_t tag) {

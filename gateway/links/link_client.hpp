@@ -21,7 +21,7 @@ public:
   static constexpr std::uint16_t data_channel = 1, control_channel = 2;
 
   std::function<void()> on_cancelled;  // It may be null.
-  // Reports an unroutable publish. If it is null, such a publish fails the link.
+  // Reports an unroutable publish that `on_unroutable` does not get. If it is null, every such publish fails the link.
   std::function<void(std::string_view exchange, std::string_view routing_key)> on_returned;
 
   link_client(link_uri uri, const std::string& role, std::string connection_name);
@@ -79,6 +79,7 @@ private:
   void on_reply(std::uint16_t channel, const amqp091::any_method& what);
   void send_requests(channel_state& channel);
   void on_content(const amqp091::frame& frame);
+  void on_return(const parcel_message& message);
 
   const std::string connection_name_;
   phase phase_ = phase::opening;

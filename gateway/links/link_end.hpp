@@ -32,6 +32,8 @@ public:
   std::function<void(std::uint64_t tag, const parcel_message&)> on_delivery;
   // Publishes are numbered from 1. The range may include some that were confirmed earlier.
   std::function<void(std::uint64_t first, std::uint64_t last, bool is_accepted)> on_confirm;
+  // A publish had no route. Its confirm follows, and does not tell so. The message is valid during the call.
+  std::function<void(const parcel_message&)> on_unroutable;
 
   virtual ~link_end() = default;
   link_end(const link_end&) = delete;
@@ -78,7 +80,8 @@ protected:
   const std::string title_;
   const bool is_destination_;
   std::string out_, blocked_by_;
-  std::string rejection_ = "a queue there is full or unavailable";
+  static constexpr std::string_view usual_rejection = "a queue there is full or unavailable";
+  std::string rejection_{usual_rejection};
   std::uint64_t reply_count_ = 0;
 };
 

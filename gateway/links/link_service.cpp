@@ -118,8 +118,10 @@ private:
       vhost.links.clear();
     }
     for (auto& spec :
-         before ? unshared_links(entry, *where, *before, cluster) : wanted_links(entry, *where, cluster))
+         before ? unshared_links(entry, *where, *before, cluster) : wanted_links(entry, *where, cluster)) {
+      spec.is_faulty = node_.faults.links_drop;
       vhost.links.emplace(spec.id, std::move(spec));
+    }
     vhost.followed = where;
   }
 

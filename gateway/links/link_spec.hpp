@@ -16,6 +16,7 @@ struct link_spec {
   std::uint64_t id = 0;  // Not 0. Both ends store it, so its derivation must never change.
   shovel_definition route{};
   std::string cluster_name{};
+  bool is_faulty = false;  // See `fault_plan::links_drop`.
   // The rest is set only for federation.
   upstream_definition upstream{};
   std::string policy{};
@@ -31,6 +32,11 @@ struct link_spec {
   [[nodiscard]] std::string fixed_queue(const link_uri& at) const {
     return route.options.keeps_routing && at.is_local() && !at.user ? route.destination.queue.value_or("")
                                                                     : "";
+  }
+  // Returns true if a message stays at the source until the destination's exchange has a route for it. A link from
+  // an exchange only subscribes, so it passes on a publish that may have no subscriber.
+  [[nodiscard]] bool waits_for_route() const noexcept {
+    return !route.source.exchange && route.options.ack_mode == link_ack_mode::on_confirm && !is_faulty;
   }
   [[nodiscard]] bool deletes_upstream_queue() const noexcept {
     return kind == link_kind::federated_exchange && !upstream.keeps_resources;

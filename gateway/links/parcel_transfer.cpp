@@ -12,7 +12,7 @@ public:
   parcel_transfer(const link_spec& spec, const link_peers& peers, position_client& destination)
       : rewriter_{spec, peers},
         destination_{destination},
-        is_mandatory_{spec.route.destination.queue.has_value()},
+        is_mandatory_{spec.route.destination.queue || spec.waits_for_route()},
         gets_parcels_{!spec.route.source.address},
         total_{destination.at().total} {}
 

@@ -3,11 +3,23 @@
 
 #include <algorithm>
 #include <deque>
+#include <unordered_set>
 
 namespace posthorn::gateway {
 namespace {
 
-// A rejected message stays here and is published again. Requeueing it could use up its delivery limit [link 7].
+// A return has no publish number, and a broker may have changed its properties. So it stands for all unconfirmed
+// messages with this hash.
+std::size_t return_hash_of(const parcel_message& message) {
+  const std::string_view body{reinterpret_cast<const char*>(message.body.data()), message.body.size()};
+  std::size_t out = 0;
+  for (const auto part : {message.exchange, message.routing_key, body})
+    out = out * 31 + std::hash<std::string_view>{}(part);
+  return out;
+}
+
+// A rejected or unroutable message stays here and is published again. Requeueing it could use up its delivery
+// limit [link 7].
 class plain_transfer final : public link_transfer {
 public:
   plain_transfer(const link_spec& spec, const link_peers& peers, link_end& destination, bool gets_parcels)
@@ -15,8 +27,11 @@ public:
         destination_{&destination},
         confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
         has_other_uris_{spec.route.destination.uris.size() > 1},
-        gets_parcels_{gets_parcels} {
+        gets_parcels_{gets_parcels},
+        takes_returns_{spec.waits_for_route() && !spec.route.destination.queue &&
+                       !spec.route.destination.address} {
     if (confirms_) destination_->on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
+    if (takes_returns_) destination_->on_unroutable = std::bind_front(&plain_transfer::on_unroutable, this);
   }
 
   void on_delivery(std::uint64_t tag, const parcel_message& message, std::int64_t date) override {
@@ -48,8 +63,10 @@ public:
   // It begins with one message, so that a message that ends each connection does not duplicate those before it.
   void resume(link_end& destination) override {
     destination.on_confirm = destination_->on_confirm;
+    destination.on_unroutable = destination_->on_unroutable;
     destination_ = &destination;
     in_flight_.clear();
+    returned_.clear();
     first_number_ = 1;
     next_ = 0;
     window_ = 1;
@@ -63,6 +80,7 @@ private:
     std::uint64_t parcel = 0, position = 0;
     std::uint64_t tag = 0;  // 0 unless it is the last message of its delivery
     std::string frames{};
+    std::size_t return_hash = 0;
     bool is_done = false;
   };
 
@@ -86,6 +104,7 @@ private:
     one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
                        rewritten.properties.size() + rewritten.body.size() + framing_size);
     destination_->encode_publish(rewritten, /*is_mandatory=*/true, one.frames);
+    if (takes_returns_) one.return_hash = return_hash_of(rewritten);
     counts_.buffered_size += one.frames.size();
     ++counts_.pending;
     return true;
@@ -113,9 +132,19 @@ private:
       destination_->fail("it has rejected all messages for 30 s");
     retry_delay_ = next_backoff(retry_delay_, delay_min, delay_max);
     retry_at_ = now + retry_delay_;
+    returned_.clear();
     has_rejected_ = false;
     next_ = 0;
     window_ = 1;
+  }
+
+  // Nothing more is published until all confirms have come.
+  void on_unroutable(const parcel_message& message) {
+    const auto hash = return_hash_of(message);
+    const auto matches = [hash](const item* one) { return one != nullptr && one->return_hash == hash; };
+    if (returned_.insert(hash).second && std::ranges::none_of(in_flight_, matches))
+      destination_->fail("it returned a message that was not published");
+    has_rejected_ = true;
   }
 
   void on_confirm(std::uint64_t from, std::uint64_t to, bool is_accepted) {
@@ -125,22 +154,23 @@ private:
     for (auto index = from - std::min(from, first_number_); index <= last; ++index) {
       auto* const one = std::exchange(in_flight_[index], nullptr);
       if (one == nullptr) continue;
-      one->is_done = is_accepted;
-      has_rejected_ = has_rejected_ || !is_accepted;
+      one->is_done = is_accepted && !returned_.contains(one->return_hash);
+      has_rejected_ = has_rejected_ || !one->is_done;
+      if (one->is_done) retry_delay_ = 0;
       window_ = std::min(window_ + 1, window_max);
     }
-    if (is_accepted) retry_delay_ = 0;
     for (; !in_flight_.empty() && in_flight_.front() == nullptr; ++first_number_) in_flight_.pop_front();
   }
 
   message_rewriter rewriter_;
   link_end* destination_;  // never null
-  const bool confirms_, has_other_uris_, gets_parcels_;
+  const bool confirms_, has_other_uris_, gets_parcels_, takes_returns_;
   std::uint64_t last_parcel_ = 0, last_position_ = 0;  // of the newest item
   std::deque<item> items_;                             // in the order of their deliveries
   std::size_t next_ = 0;                               // The first of them that is still to be published.
   std::deque<item*> in_flight_;  // By publish number, from `first_number_`. Null once it is confirmed.
   std::uint64_t first_number_ = 1;
+  std::unordered_set<std::size_t> returned_;  // the hashes of the returns since the last retry
   std::size_t window_ = window_max;
   bool has_rejected_ = false, lacks_credit_ = false;
   std::int64_t rejected_since_ = 0, retry_at_ = 0, retry_delay_ = 0, could_publish_at_ = 0;
