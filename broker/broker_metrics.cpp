@@ -47,6 +47,7 @@ node_counters::node_counters(caf::actor_system& system) {
   unroutable = counter("messages-unroutable", "Publishes that reached no queue.");
   deduplicated =
       counter("messages-deduplicated", "Publishes dropped as duplicates by an exchange or an actor.");
+  ids_evicted = counter("deduplication-evictions", "Ids that a full deduplicating exchange forgot early.");
   connections_opened = counter("connections-opened", "Connections accepted.");
   connections_closed = counter("connections-closed", "Connections closed.");
   commits = counter("store-commits", "Transactions of the store.");

@@ -59,6 +59,7 @@ struct node_counters {
   caf::telemetry::int_counter* headers_oversized;    // deliveries that do not fit a frame of their client
   caf::telemetry::int_counter* unroutable;           // publishes that reached no queue
   caf::telemetry::int_counter* deduplicated;         // publishes that an exchange had seen before
+  caf::telemetry::int_counter* ids_evicted;          // from the full cache of a deduplicating exchange
   caf::telemetry::int_counter* connections_opened;
   caf::telemetry::int_counter* connections_closed;
   caf::telemetry::int_counter* commits;

@@ -91,12 +91,14 @@ std::variant<std::optional<deduplication_rules>, std::string> deduplication_of_e
     if (!wanted) return "Invalid argument, 'x-message-deduplication' must be a boolean";
     if (!*wanted) return std::nullopt;
   }
-  deduplication_rules rules;
+  deduplication_rules rules{.on_disk = true};
   if (const auto* size = arguments.find(size_name); size != nullptr || of_type) {
     const auto number = size == nullptr ? std::nullopt : number_in(*size);
     if (!number || *number <= 0)
       return "Missing or invalid argument, 'x-cache-size' must be an integer greater than 0";
     rules.size_max = std::min(static_cast<std::uint64_t>(*number), deduplication_rules::size_most);
+  } else {
+    rules.ttl = deduplication_rules::ttl_default;
   }
   if (const auto* ttl = arguments.find(ttl_name)) {
     rules.ttl = number_in(*ttl);
@@ -130,7 +132,10 @@ seen_messages::verdict seen_messages::see(const deduplication_key& key, std::int
     }
     forget(index);
   }
-  while (indices_.size() >= rules_.size_max) forget(oldest_);
+  while (indices_.size() >= rules_.size_max) {
+    if (!expired(entries_[oldest_], now)) ++evicted_count_;
+    forget(oldest_);
+  }
   if (!ttl) ttl = rules_.ttl;
   const auto index = add(key, ttl ? later(now, *ttl) : 0, ++order_);
   note({key, entries_[index].expires_at, order_, false});

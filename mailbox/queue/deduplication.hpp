@@ -13,7 +13,7 @@
 // remembers it: it may be on its way to the disk still. So whoever answers asks for more than "seen": a duplicate is
 // answered when its original is stored, and an original that is refused is forgotten.
 //
-// On disk   nothing for a queue: its messages have their headers. For an exchange with x-cache-persistence "disk", what
+// On disk   nothing for a queue: its messages have their headers. For a durable exchange without x-cache-persistence "memory", what
 //           `changes` gives: key, time and order of each that it remembers, to be written in the transaction that writes the
 //           messages, and given to `restore` at the start, the oldest first. Its table needs the exchange's id (8), the key
 //           (16) -> when it is forgotten (8), the number of its order (8). That a duplicate was seen is not written.
@@ -72,8 +72,9 @@ inline constexpr std::string_view deduplication_exchange_type = "x-message-dedup
 inline constexpr std::string_view deduplication_argument = "x-message-deduplication";
 
 struct deduplication_rules {
-  // An exchange of another type remembers so many if it has the argument x-message-deduplication, and says no more.
-  static constexpr std::uint64_t size_default = 128;
+  // These hold for an exchange without x-cache-size. One that has it remembers for ever, unless it has x-cache-ttl.
+  static constexpr std::uint64_t size_default = 1'000'000;
+  static constexpr std::int64_t ttl_default = 86'400'000;
   static constexpr std::uint64_t size_most = UINT32_MAX - 1;
 
   std::uint64_t size_max = size_default;  // messages
@@ -128,6 +129,8 @@ public:
   [[nodiscard]] std::vector<change> all() const;
 
   [[nodiscard]] std::size_t size() const noexcept { return indices_.size(); }
+  // Returns how many keys have made room before their time, since the last call.
+  [[nodiscard]] std::uint64_t take_evicted_count() noexcept { return std::exchange(evicted_count_, 0); }
 
 private:
   static constexpr std::uint32_t none = UINT32_MAX;
@@ -156,7 +159,7 @@ private:
   std::unordered_map<deduplication_key, std::uint32_t> indices_;
   std::uint32_t oldest_ = none, newest_ = none;
   std::size_t looked_at_ = 0;  // where `expire` goes on
-  std::uint64_t order_ = 0;
+  std::uint64_t order_ = 0, evicted_count_ = 0;
   std::vector<change> changes_;
 };
 

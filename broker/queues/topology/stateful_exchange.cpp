@@ -805,6 +805,8 @@ private:
 
   // Keys that are new belong to the batch that has their messages.
   void note_seen() {
+    if (const auto count = seen_->take_evicted_count())
+      node_.counters.ids_evicted->inc(static_cast<std::int64_t>(count));
     auto changes = seen_->changes();
     if (!is_on_disk_ || changes.empty()) return;
     const auto clock_ahead = node_.clock.cluster_ahead();
