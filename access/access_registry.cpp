@@ -3,6 +3,7 @@
 #include "access/access_record.hpp"
 #include "access/account_name.hpp"
 #include "access/definitions/definitions_entry.hpp"
+#include "access/held_copy.hpp"
 #include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "base/json_text.hpp"
@@ -609,7 +610,7 @@ std::size_t access_registry::import_parameters(const import_definitions& c, impo
     out.insert(record_name(record_kind::vhost, name));
   }
   for (const auto& parameter : all.global_parameters) {
-    put_into(global_parameters_, parameter, {"name"});
+    if (!is_mark_of_held_copy(parameter)) put_into(global_parameters_, parameter, {"name"});
     ++taken;
   }
   if (!all.global_parameters.empty()) out.insert(record_name(record_kind::node, ""));

@@ -3,6 +3,7 @@
 #include "access/access_registry.hpp"
 #include "access/definitions/definitions_entry.hpp"
 #include "access/group_record.hpp"
+#include "access/held_copy.hpp"
 #include "access/links/federation_policy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "access/shard_json.hpp"
@@ -131,7 +132,9 @@ definitions access_registry::exported(std::optional<std::string_view> vhost) con
     });
   });
   if (!vhost) {
-    out.global_parameters = global_parameters_;
+    for (const auto& one : global_parameters_) {
+      if (!is_mark_of_held_copy(one)) out.global_parameters.push_back(one);
+    }
     out.unread = *unread_;
     for (const auto& [name, service] : *services_) out.services.push_back(service);
     for (const auto& section : builtin_sections) {

@@ -38,6 +38,7 @@
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/store/restored_streams.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -329,6 +330,9 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.journal = std::make_unique<local_journal>(node);
   auto access = first_access(recovered);
   if (!access) return access.error();
+  if (recovered.is_restored) {
+    if (auto removed = remove_restored_mark(data_directory()); !removed) return removed;
+  }
   for (auto entry : recovered.bin) {
     // The node may have stopped before it erased the trash of a deleted virtual host.
     const auto vhost = access->find_vhost(entry.vhost);

@@ -1,12 +1,15 @@
 // The broker's part in who may come in: the first users of a store, logins, changes of the access registry, and evictions.
 #include "broker/broker.hpp"
 
+#include "access/held_copy.hpp"
+#include "access/links/link_definitions.hpp"
 #include "broker/auth/auth_chain.hpp"
 #include "broker/auth/password_checker.hpp"
 #include "broker/catalog/pending_definitions.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/limits/quota_registry.hpp"
 #include "broker/queues/queue_port.hpp"
 
@@ -60,6 +63,11 @@ void log_in_through(auth_chain& chain, auth_request request, bool from_loopback,
   auto on_outcome = [name = request.user, from_loopback, then = std::move(answer)](
                         const auth_outcome& outcome) { then(login_result_of(outcome, name, from_loopback)); };
   chain.log_in(std::move(request), std::move(on_outcome));
+}
+
+bool has_links_or_schedules(const access_registry& access) {
+  return !access.definition_names(schedule_kind).empty() ||
+         std::ranges::any_of(access.vhosts(), [](const auto& vhost) { return has_links(*vhost); });
 }
 
 }  // namespace
@@ -116,6 +124,9 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   // Tokens that were revoked after the backup must not work again.
   if (recovered.is_restored && !settings_.others)
     (void)out.on(begin_passes{new_pass_key(), /*replaces=*/true}, touched);
+  if (recovered.is_restored && has_links_or_schedules(out)) {
+    if (auto held = out.on(hold_copy_since(context().clock.date()), touched); !held) return held.error();
+  }
   if (touched.empty()) return out;
   std::vector<access_record> records;
   for (const auto& name : touched) records.push_back({name, out.record(name)});

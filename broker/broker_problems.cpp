@@ -1,4 +1,5 @@
 // The broker gathers the problems of a node for its operators.
+#include "access/held_copy.hpp"
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
 #include "broker/auth/auth_chain.hpp"
@@ -149,6 +150,10 @@ std::vector<problem> broker::problems() const {
   find_stuck_transactions(node, out);
   find_ending_certificate(node, out);
   find_key_problems(node, out);
+  if (const auto since = held_since(*access()))
+    out.push_back({problem_kind::held_copy, "/",
+                   "this is a restored copy, and its shovels, federation links and schedules do not run",
+                   *since});
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });
   if (auto worst = durability_problem()) out.insert(out.begin(), std::move(*worst));

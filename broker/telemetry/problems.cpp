@@ -55,6 +55,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::reply_lost: return "reply_lost";
     case problem_kind::compensation_failed: return "compensation_failed";
     case problem_kind::link: return "link";
+    case problem_kind::held_copy: return "held_copy";
     case problem_kind::stalled: return "stalled";
     case problem_kind::link_relayed: return "link_relayed";
     case problem_kind::unsafe_code: return "unsafe_code";
@@ -102,6 +103,8 @@ std::string remedy_of(const problem& which) {
       return "check this disk and the kernel's log; if the disk has failed, replace the node";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
+    case problem_kind::held_copy:
+      return "if this copy replaces the original, stop that, and run `posthorn activate`";
     case problem_kind::stalled: return "posthorn cluster status";
     case problem_kind::link_relayed: return "fix the network or the firewall between the two nodes";
     case problem_kind::transaction: return "posthorn transactions list";

@@ -47,6 +47,7 @@ enum class problem_kind : std::uint8_t {
   poison_message,        // a message was dead-lettered because its handler crashed the node
   workflow_stopped,      // the code of a workflow has thrown, or does not match the history of a run
   link,                  // a shovel or a federation link is down or blocked
+  held_copy,             // a restored copy holds its links and schedules until it is activated
   partition,             // a partition of a Kafka topic is damaged, or one of its feeds has stopped
   auth_backend,          // an OAuth 2 provider or an LDAP server cannot be used
   encryption,            // the node has a master key, but its cluster does not encrypt yet
@@ -91,6 +92,7 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::poison_message,
                                               problem_kind::workflow_stopped,
                                               problem_kind::link,
+                                              problem_kind::held_copy,
                                               problem_kind::partition,
                                               problem_kind::auth_backend,
                                               problem_kind::encryption,

@@ -1,9 +1,11 @@
 // posthorn backup: copies the store of a node, which may run meanwhile, into a directory, a file or a pipe; or all that a
 // cluster has, in the same ways.
 // posthorn restore: makes a data directory of such a copy.
+// posthorn activate: starts the links and schedules of a node or a cluster that runs on such a directory.
 // posthorn compact: puts such a copy, which has no free pages, in the place of the store.
 #include "persist/tools/backup.hpp"
 #include "base/version.hpp"
+#include "cli/api_request.hpp"
 #include "cli/cluster/cluster_backup.hpp"
 #include "cli/command.hpp"
 #include "cli/temporary_directory.hpp"
@@ -177,7 +179,10 @@ result<cluster_copy> fetch_cluster(const command_context& context, const backup_
   if (fs::exists(is_file ? fs::path{options.to} : directory / "data.mdb", failed))
     return refused("there is already a backup or a store in " + options.to + ": choose another name");
   const auto note = [&](const cluster_copy& copy) {
-    return is_file ? result<void>{} : write_note(directory, copy);
+    if (is_file) return result<void>{};
+    // A node can start on the directory directly.
+    if (auto marked = mark_as_restored(directory); !marked) return marked;
+    return write_note(directory, copy);
   };
   auto copy = back_up_cluster({context.access, directory, options.rate_mib << 20, options.takes_gaps, note},
                               on_progress);
@@ -308,7 +313,9 @@ exit_code restore_store(const command_context& context, const backup_options& op
   tell(context.out, context.is_json, options.to + " was restored from " + name + ' ' + done->note,
        "directory", options.to, done->size, std::chrono::steady_clock::now() - begin);
   if (!context.is_json)
-    context.out << "start a node on it: posthornd --data-dir " << options.to << '\n' << std::flush;
+    context.out << "start a node on it: posthornd --data-dir " << options.to
+                << "\nits links and schedules wait for `posthorn activate`\n"
+                << std::flush;
   return exit_code::ok;
 }
 
@@ -364,6 +371,15 @@ void add_backup(CLI::App& app, command_context& context) {
       ->option_text(" ");
   restore->callback(
       [&context, back] { context.action = [&context, back] { return restore_store(context, *back); }; });
+
+  auto* activate = app.add_subcommand(
+      "activate", "Start the links and schedules of a restored copy, once the original has stopped");
+  activate->fallthrough();
+  activate->callback([&context] {
+    context.action = [&context] {
+      return order(context, "POST", "/api/activate", std::nullopt, "links and schedules are active");
+    };
+  });
 
   auto* compact = app.add_subcommand("compact", "Shrink the store file of a stopped node");
   const auto directory = std::make_shared<std::string>();

@@ -1,5 +1,6 @@
 #include "gateway/link_service.hpp"
 
+#include "access/held_copy.hpp"
 #include "actors/supervisor.hpp"
 #include "base/exception_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
@@ -84,7 +85,7 @@ private:
     follow_definitions();
     std::erase_if(runners_,
                   [&](const auto& one) { return lease == lease_state::lost || !keep(*one.second); });
-    if (lease == lease_state::held) start_missing();
+    if (lease == lease_state::held && !is_held_copy_) start_missing();
     for (const auto& [id, runner] : runners_) runner->tick();
     publish_reports();
     if (!vhosts_.empty() || !runners_.empty()) wake();
@@ -94,6 +95,7 @@ private:
     const auto access = server_.node.access();
     if (std::exchange(access_version_, access->version()) != access->version()) {
       const bool is_renamed = std::exchange(given_name_, access->cluster_name()) != access->cluster_name();
+      is_held_copy_ = held_since(*access).has_value();
       auto known = std::exchange(vhosts_, {});
       for (const auto& entry : access->vhosts()) {
         if (entry->closing || !has_links(*entry)) continue;
@@ -202,7 +204,7 @@ private:
   std::map<std::string, vhost_links> vhosts_;  // those that have links
   std::map<std::uint64_t, std::unique_ptr<link_runner>> runners_;
   std::atomic<bool> is_awake_{false};
-  bool is_stopping_ = false;
+  bool is_stopping_ = false, is_held_copy_ = false;
   std::thread thread_;
 };
 

@@ -355,6 +355,7 @@ constexpr route table[] = {
   {"PUT",    "/api/global-parameters/{name}",      policymakers_alone,        set_global_parameter},
   {"DELETE", "/api/global-parameters/{name}",      policymakers_alone,        delete_global_parameter},
 
+  {"POST",   "/api/activate",                      administrators,       activate_copy,      body_rule::none},
   {"GET",    "/api/links",                         any_tag,              list_links},
   {"GET",    "/api/links/{vhost}",                 any_tag,              list_links},
   {"POST",   "/api/links/{vhost}/{id}/restart",    policymakers,         restart_link,       body_rule::none},

@@ -35,14 +35,6 @@ result<sequence> decode_stream_gap(std::span<const std::byte> key, std::span<con
   return sequence{big_endian::load<std::uint64_t>(bytes->data())};
 }
 
-result<void> remove_restored_mark(const std::filesystem::path& directory) {
-  const auto file = directory / restored_file;
-  std::error_code failure;
-  std::filesystem::remove(file, failure);
-  if (failure) return refused("cannot remove " + file.string() + ": " + failure.message());
-  return sync_directory(directory);
-}
-
 result<std::map<mailbox_id, sequence>> read_stream_gaps(MDB_txn* txn, const store_tables& tables) {
   std::map<mailbox_id, sequence> out;
   auto c = cursor::open(txn, tables.meta);
@@ -79,6 +71,14 @@ result<void> mark_as_restored(const std::filesystem::path& directory) {
   return sync_directory(directory);
 }
 
+result<void> remove_restored_mark(const std::filesystem::path& directory) {
+  const auto file = directory / restored_file;
+  std::error_code failure;
+  std::filesystem::remove(file, failure);
+  if (failure) return refused("cannot remove " + file.string() + ": " + failure.message());
+  return sync_directory(directory);
+}
+
 result<sequence> read_stream_gap(MDB_txn* txn, const store_tables& tables, mailbox_id stream) {
   const auto key = stream_gap_key(stream);
   const auto stored = find(txn, tables.meta, as_key(key));
@@ -99,13 +99,12 @@ result<void> write_stream_gap(write_transaction& txn, const store_tables& tables
 result<void> recover_stream_gaps(const std::filesystem::path& directory, MDB_env* environment,
                                  const store_tables& tables, const transaction_runner& write,
                                  recovered_store& recovered) {
-  // A crash before the marker is removed only makes the gaps wider.
+  // Another recovery before the marker is removed only makes the gaps wider.
   if (std::error_code unknown; std::filesystem::exists(directory / restored_file, unknown)) {
     using namespace std::chrono;
     const auto date = duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count();
     if (auto r = write([&](auto& txn) { return open_stream_gaps(txn, tables, recovered, date); }); !r)
       return r;
-    if (auto r = remove_restored_mark(directory); !r) return r;
     recovered.is_restored = true;
   }
   std::vector<mailbox_id> deleted;

@@ -1,7 +1,7 @@
 // The gap that a restored store leaves in the offsets of its streams: mailbox/queue/stream_gap.hpp.
 //
-// A copy has a marker file. Its first start records the end of each stream's gap in the table `meta`, and
-// removes the file. Replicated streams need no such record, since their groups store the last used sequence.
+// A copy has a marker file. Its first start records the end of each stream's gap in the table `meta`.
+// Replicated streams need no such record, since their groups store the last used sequence.
 //
 // Threads   as the transactions.
 #pragma once
@@ -18,6 +18,8 @@
 namespace posthorn {
 
 result<void> mark_as_restored(const std::filesystem::path& directory);
+// The broker calls this when everything that follows from the restore is stored.
+result<void> remove_restored_mark(const std::filesystem::path& directory);
 
 // Returns the last sequence of the stream's gap, or 0 if it was never restored.
 [[nodiscard]] result<sequence> read_stream_gap(MDB_txn* txn, const store_tables& tables, mailbox_id stream);

@@ -1,9 +1,12 @@
 #include "durable/controls/schedules/schedule_actor.hpp"
 
+#include "access/held_copy.hpp"
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
+#include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/node_context.hpp"
 #include "durable/controls/schedules/schedule_state.hpp"
 #include "durable/controls/schedules/schedule_waits.hpp"
@@ -22,6 +25,16 @@ constexpr std::string_view tick_type = "tick";
 constexpr std::int64_t retry_delay_min = 1000, retry_delay_max = 60'000, rejoin_interval = 3'600'000;
 // A program adds its kinds a moment after its node has started, and that is no problem.
 constexpr std::int64_t problem_delay = 2000;
+
+// A due schedule of a held copy polls for the activation. Many do so less often. Returns nullopt if it may fire.
+std::optional<std::int64_t> delay_of_held_schedule(const node_context& node) {
+  constexpr std::int64_t delay_per_schedule = 50, delay_max = 30'000;
+  const auto access = node.access->snapshot();
+  if (!held_since(*access)) return std::nullopt;
+  const auto all = access->builtins().find(schedule_kind);
+  const auto count = all == access->builtins().end() ? 0 : all->second.by_name.size();
+  return std::clamp(static_cast<std::int64_t>(count) * delay_per_schedule, retry_delay_min, delay_max);
+}
 
 class schedule_turn {
 public:
@@ -75,6 +88,7 @@ public:
                             {"missed_count", state_.missed},
                             {"problem", nullptr}};
     if (!state_.problem().empty()) out["problem"] = state_.problem();
+    if (delay_of_held_schedule(turn_.context().node)) out["problem"] = std::string{held_copy_reason};
     out["recent"] = recent(number_at(control::object_in(turn_.message().body()), "recent"));
     auto& next = out["next_times"].emplace_array();
     if (const auto times = zoned_cron::parse(state_.spec.cron, state_.spec.time_zone);
@@ -111,9 +125,11 @@ private:
     constexpr int work_max = 10'000, work_of_firing = 500;
     if (!turn_.context().node.clock.is_date_confirmed()) return 0;  // The reminder waits for the date.
     const auto times = state_.spec.times();
+    const auto held_for = delay_of_held_schedule(turn_.context().node);
     for (int work = 0; work < work_max; ++work) {
       const auto time = state_.next_time(times, state_.through, now_);
       if (!time || *time > now_) return time;
+      if (held_for) return now_ + *held_for;
       const auto verdict = state_.judge(times, *time, now_);
       if (verdict == time_verdict::fire) {
         fire(*time, /*is_manual=*/false);

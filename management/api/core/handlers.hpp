@@ -114,6 +114,7 @@ void stop_app(const call& asked, const responder& answer);
 response start_app(const call& asked);
 response reset_app(const call& asked);
 void set_cluster_name(const call& asked, const responder& answer);
+void activate_copy(const call& asked, const responder& answer);
 
 // clients.cpp
 void list_connections(const call& asked, const responder& answer);

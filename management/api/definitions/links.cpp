@@ -1,6 +1,7 @@
 #include "management/api/definitions/links.hpp"
 
 #include "access/definitions/definitions.hpp"
+#include "access/held_copy.hpp"
 #include "access/links/link_definitions.hpp"
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
@@ -58,6 +59,7 @@ link_end_report planned_link_end(const shovel_end& end) {
 // Returns the requested shovels as they look before a node has started them.
 std::vector<link_report> planned_shovels(const call& asked) {
   std::vector<link_report> out;
+  const auto held_at = held_since(*asked.access);
   for (const auto& vhost : asked.access->vhosts()) {
     if (!has_links(*vhost) || !is_requested_vhost(asked, vhost->what.name)) continue;
     for (const auto& shovel : shovels_of(*vhost)) {
@@ -66,6 +68,11 @@ std::vector<link_report> planned_shovels(const call& asked) {
                        .source = planned_link_end(shovel.source),
                        .destination = planned_link_end(shovel.destination),
                        .since = shovel.options.created_at};
+      if (held_at) {
+        link.state = link_state::down;
+        link.last_error = held_copy_reason;
+        link.since = link.last_error_at = *held_at;
+      }
       if (is_requested_link(asked, link)) out.push_back(std::move(link));
     }
   }
@@ -216,6 +223,7 @@ void list_down_federation_links(const call& asked, const responder& answer) {
 }
 
 void restart_link(const call& asked, const responder& answer) {
+  if (held_since(*asked.access)) return answer(error_response(503, std::string{held_copy_reason}));
   const bool is_defined = asked.find("shovel") != nullptr && !planned_shovels(asked).empty();
   const auto otherwise = is_defined
                              ? error_response(503, "no node runs the shovel " + in_quotes(asked["shovel"]) +

@@ -1,6 +1,7 @@
 // Parameters, as in RabbitMQ: those of the node, and those of virtual hosts, which belong to parts of the broker. Here, limits,
 // operator policies and links are such; what a file of definitions brought for others is shown, and can be deleted.
 #include "access/definitions/definitions.hpp"
+#include "access/held_copy.hpp"
 #include "access/links/vhost_links.hpp"
 #include "access/policy.hpp"
 #include "access/quota.hpp"
@@ -182,7 +183,10 @@ namespace {
 
 // The cluster has a name, also if nobody gave it one.
 json::array all_global_parameters(const call& asked) {
-  auto out = asked.access->global_parameters();
+  json::array out;
+  for (const auto& one : asked.access->global_parameters()) {
+    if (!is_mark_of_held_copy(one)) out.push_back(one);
+  }
   if (asked.access->cluster_name().empty()) {
     out.push_back(json::object{{"name", text_of(cluster_name_parameter)},
                                {"value", text_of(asked.node.broker.oldest_node_name())}});
@@ -190,8 +194,10 @@ json::array all_global_parameters(const call& asked) {
   return out;
 }
 
-// The total rate holds for all virtual hosts, so it is for those who set limits.
 std::optional<response> refusal_to_change_global(const call& asked) {
+  if (asked["name"] == held_copy_parameter)
+    return error_response(400, "this name is reserved; to activate a restored copy, use POST /api/activate");
+  // The total rate holds for all virtual hosts, so it is for those who set limits.
   return asked["name"] == total_rate_parameter ? refusal_of(who_may::administrators, asked) : std::nullopt;
 }
 
@@ -230,6 +236,16 @@ void set_cluster_name(const call& asked, const responder& answer) {
   asked.node.administration.change(
       put_parameter{std::nullopt, {}, std::string{cluster_name_parameter}, text_of(*name)},
       [answer](const result<access_answer>& set) { answer(set ? done() : response_to(set)); });
+}
+
+// It asks the catalog even if this node knows of no mark, because the node may lag behind its cluster.
+void activate_copy(const call& asked, const responder& answer) {
+  asked.node.administration.change(
+      hold_copy_since(std::nullopt),
+      [answer, was_held = held_since(*asked.access).has_value()](const result<access_answer>& removed) {
+        const auto told = response_to(removed);
+        answer(told.status == 404 && !was_held ? done() : told);
+      });
 }
 
 }  // namespace posthorn::http
