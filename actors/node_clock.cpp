@@ -14,6 +14,8 @@ using std::chrono::milliseconds;
 
 // Two clocks are not read at one moment, and a clock that is kept right by small steps is not set.
 constexpr std::int64_t smallest_change = 1000;
+// After a crash, the node counts as stopped since it has last kept its clock.
+constexpr std::int64_t clock_keeping_interval = 300'000;
 
 }  // namespace
 
@@ -61,6 +63,13 @@ void node_clock::go_on(const std::optional<kept_clock>& kept) {
   begin_ = now - at.steady;
   ahead_ = at.wall - now;
   boot_date_ = at.wall - at.steady;
+  if (kept) {
+    stops_ = kept->stops;
+    stops_.add(kept->last + shared_ahead(), now + shared_ahead());
+  } else {
+    stops_ = downtime::unknown_before(now);
+    kept_.last = now;
+  }
 }
 
 void node_clock::detach_cluster_time() {
@@ -68,10 +77,14 @@ void node_clock::detach_cluster_time() {
   if (is_detached_) return;
   cluster_ahead_ = ahead_.load();
   is_detached_ = true;
+  // Stored times are in `now` or in shared time. These part here, so the old stops fit only some of them.
+  if (cluster_ahead_ != 0) stops_ = downtime::unknown_before(cluster_time());
 }
 
 void node_clock::correct_cluster_time(std::int64_t by) {
   const std::lock_guard guard{mutex_};
+  const auto before = now() + shared_ahead();
+  stops_.add(before, before + by);
   if (by >= 0) {
     cluster_ahead_ += by;
     return;
@@ -80,14 +93,30 @@ void node_clock::correct_cluster_time(std::int64_t by) {
   ahead_ -= by;
 }
 
+downtime node_clock::shared_stops() const {
+  const std::lock_guard guard{mutex_};
+  return stops_;
+}
+
+downtime node_clock::stops() const {
+  const std::lock_guard guard{mutex_};
+  return stops_.shifted(-shared_ahead());
+}
+
+void node_clock::complete_stops(const downtime& of_member) {
+  const std::lock_guard guard{mutex_};
+  stops_.complete_from(of_member);
+}
+
 kept_clock node_clock::to_keep() const {
   const std::lock_guard guard{mutex_};
-  return {ahead_, now(), is_detached_ ? std::optional{cluster_ahead_.load()} : std::nullopt};
+  return {ahead_, now(), is_detached_ ? std::optional{cluster_ahead_.load()} : std::nullopt, stops_};
 }
 
 bool node_clock::is_to_be_kept() const {
   const auto current = to_keep();
-  return current.ahead != kept_.ahead || current.cluster_ahead != kept_.cluster_ahead;
+  return current.ahead != kept_.ahead || current.cluster_ahead != kept_.cluster_ahead ||
+         current.last - kept_.last >= clock_keeping_interval;
 }
 
 std::int64_t node_clock::look() {

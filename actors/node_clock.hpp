@@ -6,9 +6,11 @@
 //          while the majority's clocks agree with it (cluster/clock/date_rules.hpp).
 //   cluster time   what the logs of Raft groups count in. It is `now` plus an offset that no wall clock changes. Members keep
 //          it equal (cluster/clock/clock_watch.hpp), and a correction is the only thing that moves `now` back.
+//   shared time    the cluster time on a member, and `now` on a standalone node.
 //
 // While a node is down, only the wall clock can say how long that was. What the node writes down of both (persist/
-// kept_clock.hpp) lets the next start count that time, and none of the changes before.
+// kept_clock.hpp) lets the next start count that time, and none of the changes before. Retention does not count it, and
+// asks `stops` what to leave out.
 //
 // Threads   `go_on` before the first actor, `look` and `on_kept` by one; the rest any.
 #pragma once
@@ -78,12 +80,23 @@ public:
   // A correction forward changes the offset, and one backward changes `now`. Neither makes a stored time due sooner.
   void correct_cluster_time(std::int64_t by);
 
+  // Adding this to a time of this node gives the shared time.
+  [[nodiscard]] std::int64_t shared_ahead() const noexcept {
+    return is_detached_ ? cluster_ahead_.load() : 0;
+  }
+  // Returns when this node was stopped, in shared time. A correction forward counts as a stop.
+  [[nodiscard]] downtime shared_stops() const;
+  // The same by `now`.
+  [[nodiscard]] downtime stops() const;
+  // A member holds data that is older than itself. For that time, it takes the stops of a member with the same cluster time.
+  void complete_stops(const downtime& of_member);
+
   // To be called now and then: by how much the wall clock was set since the last look; 0: it was not.
   std::int64_t look();
-  // `to_keep` has to be stored for the next start when `is_to_be_kept` says that it has changed.
+  // `to_keep` has to be stored for the next start when `is_to_be_kept` says that it has changed, or is old.
   [[nodiscard]] kept_clock to_keep() const;
   [[nodiscard]] bool is_to_be_kept() const;
-  void on_kept(const kept_clock& kept) noexcept { kept_ = kept; }
+  void on_kept(const kept_clock& kept) { kept_ = kept; }
 
 private:
   enum class date_source : std::uint8_t { wall_clock, unconfirmed, members };
@@ -102,6 +115,7 @@ private:
   std::atomic<bool> is_detached_{false};
   bool knows_downtime_ = true;
   kept_clock kept_;
+  downtime stops_;  // in shared time; `mutex_` guards it
 };
 
 }  // namespace posthorn

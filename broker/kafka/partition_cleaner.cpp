@@ -44,14 +44,15 @@ void partition_cleaner::add_removals(log_change& change, std::int64_t needed_fro
   if (now < next_check_ && deletions_in_write_.empty()) return;
   next_check_ = now + cleaning_interval(of_.settings);
   if (running_) return;
-  change.retain(needed_from);
+  change.retain(needed_from, of_.node.clock.shared_stops());
   change.drop_unfinished_segment();
   looks_for_compaction_ = of_.settings.compacts && now >= no_compaction_before_;
 }
 
 void partition_cleaner::start_compaction(std::int64_t needed_from) {
   if (!std::exchange(looks_for_compaction_, false)) return;
-  auto planned = compaction::plan(of_.log, of_.settings, of_.time(), needed_from);
+  auto planned = compaction::plan(of_.log, of_.settings, of_.time(), needed_from, compaction::keys_max,
+                                  of_.node.clock.shared_stops());
   if (!planned) return;
   auto reservation = of_.node.readers->reserve_compaction();
   if (!reservation) return check_soon();

@@ -23,9 +23,7 @@ public:
   // The time in which arrivals are stored. Replicas agree on it, and setting the wall clock does not change it.
   [[nodiscard]] std::int64_t time() const { return node.now() + time_ahead(); }
   // Adding this to a time of the node's clock for durations gives such a time.
-  [[nodiscard]] std::int64_t time_ahead() const noexcept {
-    return node.clock.is_cluster_time_detached() ? node.clock.cluster_ahead() : 0;
-  }
+  [[nodiscard]] std::int64_t time_ahead() const noexcept { return node.clock.shared_ahead(); }
 
   // Runs `job` on a reader thread, where it must not touch the actor. `then` gets its result in a later step of the
   // actor, unless this object is gone by then. If the job throws, that step throws.

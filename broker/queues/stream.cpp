@@ -68,6 +68,7 @@ public:
     going_on_ = figures_due_ = false;  // the predecessor's timers ended with it
     retention_armed_ = 0;
     peers_.watch_all(self_);
+    log_.set_stops(node_.clock.stops());
     if (requests_ && !requests_->is_open()) return;
     log_.retain(node_.now());
     run();
@@ -90,11 +91,15 @@ public:
       case next_chunk_tick: going_on_ = false; break;
       case retention_tick:
         retention_armed_ = 0;
+        log_.set_stops(node_.clock.stops());
         log_.retain(node_.now());
         break;
       case figures_tick:
         // A sender that fails removes its fence without a message.
         if (log_.waits_at_fence()) port_.post(arrived{});
+        // Other members may have corrected the clock, or completed its stops.
+        log_.set_stops(node_.clock.stops());
+        arm_retention();
         return show_readers();
       default: break;
     }

@@ -14,4 +14,5 @@ struct ClockFrame {
   clusterTime @4 :Int64;
   standing @5 :UInt8;  # clock_standing
   confirmedDate @6 :Int64;  # the date that the member uses; 0 until it has compared clocks, and before 0.5.0
+  stops @7 :List(Int64);  # `downtime::numbers`, in cluster time; empty up to 0.5.0
 }

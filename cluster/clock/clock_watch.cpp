@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace posthorn::cluster {
 namespace {
@@ -18,6 +19,13 @@ constexpr std::chrono::seconds comparison_interval{1};
 std::int64_t bounded_time(std::int64_t value) noexcept {
   constexpr std::int64_t limit = std::int64_t{1} << 56U;
   return std::clamp(value, -limit, limit);
+}
+
+std::optional<downtime> stops_in_frame(wire::ClockFrame::Reader told) {
+  std::vector<std::int64_t> numbers;
+  if (told.getStops().size() > 2 * downtime::stops_max + 1) return std::nullopt;
+  for (const auto number : told.getStops()) numbers.push_back(number);
+  return downtime::of_numbers(numbers);
 }
 
 }  // namespace
@@ -69,6 +77,8 @@ void clock_watch::on_frame(node_number from, const frame& what) {
                              if (clock_.is_date_confirmed()) root.setConfirmedDate(clock_.date());
                              root.setClusterTime(clock_.cluster_time());
                              root.setStanding(static_cast<std::uint8_t>(standing_));
+                             const auto stops = clock_.shared_stops().numbers();
+                             root.setStops(kj::arrayPtr(stops.data(), stops.size()));
                            }));
     }
     const auto date = bounded_time(told.getDate());
@@ -89,6 +99,8 @@ void clock_watch::on_frame(node_number from, const frame& what) {
     if (round_trip < 0) return;
     compare(from, std::min(static_cast<clock_standing>(told.getStanding()), clock_standing::agreed),
             {ahead, ahead + round_trip});
+    if (const auto stops = stops_in_frame(told); stops && matching_.contains(from))
+      clock_.complete_stops(*stops);
   });
   if (!read) network_.drop(from, read.error().text);
 }

@@ -114,13 +114,16 @@ void run_session_turn(const state_turn& turn, const state_request* request) {
 
   auto state = turn.read<session_state>(turn.raw.state_bytes()).value_or(session_state{});
   const auto run_before = state.run;
-  const auto due_before = state.next_due();
+  const auto& clock = turn.owner.context().clock;
+  const auto now = turn.now() + clock.shared_ahead();
+  const auto stops = clock.shared_stops();
+  const auto due_before = state.next_due(stops);
   session_effects effects;
   if (is_tick) {
     clean_up(turn, state);
-    state.advance(turn.now(), effects);
+    state.advance(now, effects, stops);
   } else {
-    effects = state.on(*request, turn.now());
+    effects = state.on(*request, now, stops);
   }
   if (is_from_connection && !effects.is_refused) state.address = turn.raw.caller().to;
   publish_and_respond(turn, state, effects, request);
@@ -138,11 +141,11 @@ void run_session_turn(const state_turn& turn, const state_request* request) {
       !state.left_shares.empty() ||
       (state.is_ended() && session_cleanup{turn, state}.find_queue(session_queue(state.client)) != nullptr);
   if (state.is_ended() && !needs_cleanup) return turn.raw.forget();
-  const auto due = state.next_due();
+  const auto due = state.next_due(stops);
   if (needs_cleanup || has_news) {
     turn.tick_after(is_tick || (has_news && due == 0) ? follow_up_interval : 0);
   } else if (is_tick || due != due_before) {
-    due == 0 ? turn.cancel_tick() : turn.tick_after(due - turn.now());
+    due == 0 ? turn.cancel_tick() : turn.tick_after(due - now);
   }
   turn.save(state);
 }

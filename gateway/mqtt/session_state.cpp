@@ -8,6 +8,12 @@ namespace {
 
 constexpr std::int64_t end_of_time = INT64_MAX;
 
+std::int64_t end_of_session(const session_state& s, const downtime& stops) noexcept {
+  if (s.ends_at == 0 || s.ends_at == end_of_time) return s.ends_at;
+  const auto duration = std::int64_t{s.expiry} * 1000;
+  return duration == 0 ? s.ends_at : stops.end_of(s.ends_at - duration, duration);
+}
+
 void go_offline(session_state& s, std::int64_t now) {
   if (std::exchange(s.run, 0) == 0) return;
   s.ends_at = s.expiry == never_expires ? end_of_time : now + std::int64_t{s.expiry} * 1000;
@@ -15,10 +21,10 @@ void go_offline(session_state& s, std::int64_t now) {
 }
 
 void start_connection(session_state& s, const state_request& request, std::int64_t now,
-                      session_effects& effects) {
+                      session_effects& effects, const downtime& stops) {
   const auto& first = request.operations.front();
   go_offline(s, now);
-  s.advance(first.what == operation::verb::clean_start ? end_of_time : now, effects);
+  s.advance(first.what == operation::verb::clean_start ? end_of_time : now, effects, stops);
   s.was_present = !s.is_ended();
   s.vhost = request.vhost;
   s.client = request.client;
@@ -102,29 +108,29 @@ bool is_connect(const state_request& request) {
 
 }  // namespace
 
-session_effects session_state::on(const state_request& request, std::int64_t now) {
+session_effects session_state::on(const state_request& request, std::int64_t now, const downtime& stops) {
   session_effects effects;
   const bool is_from_connection = request.epoch != 0;
   if (is_from_connection) {
-    if (request.epoch > epoch && is_connect(request)) start_connection(*this, request, now, effects);
+    if (request.epoch > epoch && is_connect(request)) start_connection(*this, request, now, effects, stops);
     effects.is_refused = request.epoch != epoch || run == 0;
     if (effects.is_refused || request.number <= last_request) return effects;
     last_request = request.number;
     known_serial = request.known_serial;
   }
   for (const auto& step : request.operations) apply_operation(*this, step, now, effects);
-  if (is_from_connection) advance(now, effects);
+  if (is_from_connection) advance(now, effects, stops);
   return effects;
 }
 
-void session_state::advance(std::int64_t now, session_effects& effects) {
+void session_state::advance(std::int64_t now, session_effects& effects, const downtime& stops) {
   if (will_at != 0 && will_at <= now) {
     effects.will = std::exchange(will, nullptr);
     effects.will_epoch = epoch;
     effects.is_will_late = was_lost;
     will_at = 0;
   }
-  if (ends_at == 0 || ends_at > now) return;
+  if (ends_at == 0 || end_of_session(*this, stops) > now) return;
   ends_at = expiry = 0;
   for (auto& one : std::exchange(subscriptions, {})) {
     if (one.is_shared()) left_shares.push_back(std::move(one));
@@ -134,9 +140,9 @@ void session_state::advance(std::int64_t now, session_effects& effects) {
   unerased.clear();
 }
 
-std::int64_t session_state::next_due() const noexcept {
+std::int64_t session_state::next_due(const downtime& stops) const noexcept {
   if (will_at != 0) return will_at;
-  return ends_at == end_of_time ? 0 : ends_at;
+  return ends_at == end_of_time ? 0 : end_of_session(*this, stops);
 }
 
 session_state session_state::news_for(const state_request& request) const {

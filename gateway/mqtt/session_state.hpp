@@ -9,6 +9,7 @@
 // Threads   plain values.
 #pragma once
 
+#include "base/downtime.hpp"
 #include "gateway/mqtt/packet.hpp"
 #include "mailbox/message/envelope.hpp"
 
@@ -99,7 +100,7 @@ struct session_effects {
   bool is_will_late = false;  // Its connection ended with its node, some time ago.
 };
 
-// Times are milliseconds on the node's clock for durations.
+// Times are milliseconds of shared time (actors/node_clock.hpp). The `stops` postpone the end, but not the will.
 struct session_state {
   // Acknowledgements whose erasure was never confirmed leave their uids behind, so the oldest are dropped.
   static constexpr std::size_t unerased_max = 4096;
@@ -110,7 +111,7 @@ struct session_state {
   std::string address{};  // where that node receives responses
   bool was_present = false;
   std::uint32_t expiry = 0;  // seconds
-  std::int64_t ends_at = 0;  // 0 unless it is offline
+  std::int64_t ends_at = 0;  // without any stop; 0 unless it is offline
   envelope_ptr will{};
   std::uint32_t will_delay = 0;  // seconds
   std::int64_t will_at = 0;      // 0 unless the will is pending
@@ -125,11 +126,11 @@ struct session_state {
 
   [[nodiscard]] bool is_ended() const noexcept { return run == 0 && ends_at == 0; }
   // A request from another actor publishes nothing, even if a will is due.
-  session_effects on(const state_request& request, std::int64_t now);
+  session_effects on(const state_request& request, std::int64_t now, const downtime& stops = {});
   // Publishes the will and ends the session if their time has come.
-  void advance(std::int64_t now, session_effects& effects);
+  void advance(std::int64_t now, session_effects& effects, const downtime& stops = {});
   // Returns when `advance` has something to do; 0 if never.
-  [[nodiscard]] std::int64_t next_due() const noexcept;
+  [[nodiscard]] std::int64_t next_due(const downtime& stops = {}) const noexcept;
   // Returns what the sender of the request does not know yet.
   [[nodiscard]] session_state news_for(const state_request& request) const;
 };

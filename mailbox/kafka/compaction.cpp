@@ -30,8 +30,8 @@ bool is_closed_segment(const segment_summary& last, const topic_settings& settin
 }
 
 std::optional<compaction> compaction::plan(const partition_log& log, const topic_settings& settings,
-                                           std::int64_t now, std::int64_t needed_from,
-                                           std::size_t key_limit) {
+                                           std::int64_t now, std::int64_t needed_from, std::size_t key_limit,
+                                           const downtime& stops) {
   if (!settings.compacts || log.has_unfinished_segment()) return std::nullopt;
   needed_from = std::min(needed_from, log.stable());
   const auto& state = log.state();
@@ -39,7 +39,8 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   double closed_size = 0, new_size = 0;
   bool is_overdue = false;
   for (const auto& [base, segment] : log.segments()) {
-    if (segment.next_offset > needed_from || now - segment.last_arrival < settings.min_compaction_lag_ms ||
+    if (segment.next_offset > needed_from ||
+        now < stops.end_of(segment.last_arrival, settings.min_compaction_lag_ms) ||
         (segment.next_offset == log.end() && !is_closed_segment(segment, settings, now)))
       break;
     out.inputs_.push_back(segment);
@@ -54,7 +55,8 @@ std::optional<compaction> compaction::plan(const partition_log& log, const topic
   }
   if (out.inputs_.empty() || out.closed_below_ < state.compacted_below) return std::nullopt;
   for (const auto& mark : state.tombstones) {
-    if (now - mark.value >= settings.delete_retention_ms) out.summary_.tombstones_expired_below = mark.offset;
+    if (now >= stops.end_of(mark.value, settings.delete_retention_ms))
+      out.summary_.tombstones_expired_below = mark.offset;
   }
   const bool is_dirty = new_size > 0 && new_size >= closed_size * settings.min_cleanable_dirty_ratio;
   if (!is_dirty && !is_overdue && out.summary_.tombstones_expired_below == 0) return std::nullopt;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/cipher.hpp"
+#include "base/downtime.hpp"
 #include "mailbox/kafka/partition_log.hpp"
 
 #include <functional>
@@ -43,7 +44,8 @@ public:
   [[nodiscard]] static std::optional<compaction> plan(const partition_log& log,
                                                       const topic_settings& settings, std::int64_t now,
                                                       std::int64_t needed_from,
-                                                      std::size_t key_limit = keys_max);
+                                                      std::size_t key_limit = keys_max,
+                                                      const downtime& stops = {});
 
   // The end of the segments that it may read.
   [[nodiscard]] std::int64_t closed_below() const noexcept { return closed_below_; }

@@ -141,13 +141,14 @@ void log_change::delete_before(std::int64_t offset) {
   state_.start = std::max(state_.start, offset);
 }
 
-void log_change::retain(std::int64_t needed_from) {
+void log_change::retain(std::int64_t needed_from, const downtime& stops) {
   expects(write_.appends.empty(), "retention comes before appends");
   needed_from = std::min(needed_from, log_.stable());
   auto size = log_.size() - (log_.unfinished_ ? log_.unfinished_->size : 0);
   for (const auto& [base, segment] : log_.segments()) {
     size -= segment.size;
-    const bool is_old = settings_.retention_ms >= 0 && now_ - segment.last_arrival > settings_.retention_ms;
+    const bool is_old =
+        settings_.retention_ms >= 0 && now_ > stops.end_of(segment.last_arrival, settings_.retention_ms);
     const bool is_surplus =
         settings_.retention_bytes >= 0 && std::cmp_greater_equal(size, settings_.retention_bytes);
     const bool expires = settings_.deletes && (is_old || is_surplus) && segment.next_offset <= needed_from;

@@ -37,8 +37,9 @@ public:
   // Moves the start up to an offset within the committed log. `retain` then frees the space.
   void delete_before(std::int64_t offset);
   // Drops deleted and expired segments. No record from `needed_from` or the stable offset on expires.
+  // The age of a record does not count the `stops`.
   // Call it at most once, before any append, and not while a compaction runs.
-  void retain(std::int64_t needed_from);
+  void retain(std::int64_t needed_from, const downtime& stops = {});
   void forget_producers();
   // Erases old entries of ended transactions, and the ranges whose batches have left the log.
   void forget_transactions();

@@ -13,12 +13,6 @@ namespace {
 // A step of size 0 would have no message in it.
 std::uint64_t at_least_one(std::uint64_t size) noexcept { return std::max<std::uint64_t>(size, 1); }
 
-// The time at which a message that came then is older than it may be.
-std::int64_t end_of_life(std::int64_t came_at, std::chrono::milliseconds age_max) noexcept {
-  constexpr auto never = std::numeric_limits<std::int64_t>::max();
-  return age_max.count() > never - std::max<std::int64_t>(came_at, 0) ? never : came_at + age_max.count();
-}
-
 // `later` follows.
 void join(stream_segment& to, const stream_segment& later) noexcept {
   to.last = later.last;
@@ -88,12 +82,13 @@ stream_segments stream_segments::joined(std::uint64_t segment_size_max) const {
   return out;
 }
 
-std::optional<sequence> stream_segments::retain(const stream_rules& rules, std::int64_t now) {
+std::optional<sequence> stream_segments::retain(const stream_rules& rules, std::int64_t now,
+                                                const downtime& stops) {
   std::optional<sequence> gone;
   while (segments_.size() > 1) {
     const auto& oldest = segments_.front();
     const bool too_large = rules.size_max && size_ > *rules.size_max;
-    const bool too_old = rules.age_max && end_of_life(oldest.last_time, *rules.age_max) <= now;
+    const bool too_old = rules.age_max && stops.end_of(oldest.last_time, rules.age_max->count()) <= now;
     if (!too_large && !too_old) break;
     gone = oldest.last;
     count_ -= oldest.count;
@@ -104,9 +99,10 @@ std::optional<sequence> stream_segments::retain(const stream_rules& rules, std::
   return gone;
 }
 
-std::optional<std::int64_t> stream_segments::next_retention(const stream_rules& rules) const noexcept {
+std::optional<std::int64_t> stream_segments::next_retention(const stream_rules& rules,
+                                                            const downtime& stops) const noexcept {
   if (!rules.age_max || segments_.size() < 2) return std::nullopt;
-  return end_of_life(segments_.front().last_time, *rules.age_max);
+  return stops.end_of(segments_.front().last_time, rules.age_max->count());
 }
 
 std::uint64_t stream_segments::skipped_from(sequence at) const noexcept {

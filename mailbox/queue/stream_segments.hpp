@@ -11,6 +11,7 @@
 // Threads   a plain value of its owner.
 #pragma once
 
+#include "base/downtime.hpp"
 #include "base/ring.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/stream_rules.hpp"
@@ -48,9 +49,10 @@ public:
 
   // Drops the oldest steps as long as the rest is larger than it may be, or the youngest message in them is too old; the
   // last step stays. Gives the last sequence that went.
-  std::optional<sequence> retain(const stream_rules& rules, std::int64_t now);
+  std::optional<sequence> retain(const stream_rules& rules, std::int64_t now, const downtime& stops = {});
   // The time at which `retain` has something to do, if nothing comes: in milliseconds since 1970.
-  [[nodiscard]] std::optional<std::int64_t> next_retention(const stream_rules& rules) const noexcept;
+  [[nodiscard]] std::optional<std::int64_t> next_retention(const stream_rules& rules,
+                                                           const downtime& stops) const noexcept;
 
   // The first step with a message that came at this time or later. Null: there is none. Valid until the next change.
   [[nodiscard]] const stream_segment* find(std::int64_t came_at) const noexcept;

@@ -150,7 +150,7 @@ void stream_log::change(const stream_rules& rules, std::int64_t now) {
 }
 
 void stream_log::retain(std::int64_t now) {
-  const auto last = segments_.retain(rules_, now);
+  const auto last = segments_.retain(rules_, now, stops_);
   if (!last) return;
   erase_but_late({first_, *last});
   first_ = behind(*last);

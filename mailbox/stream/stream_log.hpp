@@ -98,8 +98,10 @@ public:
   void retain(std::int64_t now);
   // When there is something to do for `retain` at the latest; nothing: not before something comes.
   [[nodiscard]] std::optional<std::int64_t> next_retention() const noexcept {
-    return segments_.next_retention(rules_);
+    return segments_.next_retention(rules_, stops_);
   }
+  // The age of a message does not count these times.
+  void set_stops(downtime stops) noexcept { stops_ = std::move(stops); }
   // A policy has set other limits.
   void change(const stream_rules& rules, std::int64_t now);
 
@@ -194,6 +196,7 @@ private:
 
   // fixed, but for policies
   stream_rules rules_;
+  downtime stops_;
   mailbox_limits limits_;
 
   // messages that can be read, and those that cannot yet

@@ -153,12 +153,14 @@ std::vector<http::bin_summary> node_repairs::bin() const {
   std::vector<http::bin_summary> out;
   if (broker_ == nullptr) return out;
   const auto& node = broker_.load()->context();
+  const auto stops = node.clock.stops();
   node.bin.for_each([&](const trash_entry& entry) {
-    if (entry.since + message_trash::keeping_time.count() < node.now()) return;
+    const auto expiry = message_trash::expiry_of(entry, stops);
+    if (expiry < node.now()) return;
     const auto at = node.clock.date_of(entry.since);
     out.push_back({entry.id.value, entry.vhost, entry.queue, entry.user,
-                   actions.at(static_cast<std::size_t>(entry.why)), at,
-                   at + message_trash::keeping_time.count(), entry.count, entry.size});
+                   actions.at(static_cast<std::size_t>(entry.why)), at, node.clock.date_of(expiry),
+                   entry.count, entry.size});
   });
   std::reverse(out.begin(), out.end());
   return out;

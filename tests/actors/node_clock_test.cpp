@@ -5,7 +5,9 @@
 #include "posthorn/testing.hpp"
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -102,7 +104,7 @@ TEST_CASE("over a restart, the time that the node was down counts, and no change
   second.go_on(kept);
   CHECK(second.now() == noon + hour);
   CHECK(second.date() == noon + 25 * hour);
-  CHECK(!second.is_to_be_kept());
+  CHECK(second.stops().end_of(noon - 1, 2) == noon + hour + 1);
   // The battery of the clock is empty: it says 1970, until somebody tells it better.
   const auto last = second.to_keep();
   m.wall = 0;
@@ -114,6 +116,43 @@ TEST_CASE("over a restart, the time that the node was down counts, and no change
   (void)third.look();
   CHECK(third.now() == noon + 2 * hour);
   CHECK(third.date_of(third.now()) == m.wall);
+}
+
+TEST_CASE("a start with a wrong date ages nothing, and retention goes on after a crash", "[node_clock]") {
+  machine m;
+  auto first = m.clock();
+  m.pass(hour);
+  REQUIRE(first.is_to_be_kept());
+  const auto kept = first.to_keep();
+  first.on_kept(kept);
+  CHECK(!first.is_to_be_kept());
+  m.wall += 720 * hour;
+  auto wrong = m.clock();
+  wrong.go_on(kept);
+  CHECK(wrong.stops().end_of(noon, 3 * hour) == wrong.now() + 2 * hour);
+  REQUIRE(wrong.is_to_be_kept());
+  const auto at_start = wrong.to_keep();
+  m.wall -= 720 * hour;
+  auto right = m.clock();
+  right.go_on(at_start);
+  CHECK(right.stops().end_of(noon, 3 * hour) == right.now() + 2 * hour);
+  CHECK(right.stops().end_of(right.now(), hour) == right.now() + hour);
+}
+
+TEST_CASE("a correction of the cluster time neither ages a record nor stops its retention", "[node_clock]") {
+  machine m;
+  auto first = m.clock();
+  first.detach_cluster_time();
+  m.pass(hour);
+  const auto kept = first.to_keep();
+  const auto error = GENERATE(720 * hour, -720 * hour);
+  m.wall += std::max<std::int64_t>(error, 0);
+  auto clock = m.clock();
+  clock.go_on(kept);
+  clock.correct_cluster_time(-error);
+  CHECK(clock.shared_stops().end_of(noon, 3 * hour) == clock.cluster_time() + 2 * hour);
+  CHECK(clock.shared_stops().end_of(clock.cluster_time(), hour) == clock.cluster_time() + hour);
+  CHECK(clock.stops().end_of(noon, 3 * hour) >= clock.now() + 2 * hour);
 }
 
 TEST_CASE("no wall clock moves the cluster time, and no correction makes anything due sooner",

@@ -71,11 +71,16 @@ void message_trash::for_each(const std::function<void(const trash_entry&)>& visi
   for (const auto& [id, entry] : entries_) visit(entry);
 }
 
-std::vector<trash_id> message_trash::due(std::int64_t before) const {
+std::int64_t message_trash::expiry_of(const trash_entry& entry, const downtime& stops) noexcept {
+  const bool is_of_deleted_vhost = entry.since == 0;
+  return is_of_deleted_vhost ? 0 : stops.end_of(entry.since, keeping_time.count());
+}
+
+std::vector<trash_id> message_trash::due(std::int64_t now, const downtime& stops) const {
   const std::lock_guard guard{mutex_};
   std::vector<trash_id> out;
   for (const auto& [id, entry] : entries_) {
-    if (entry.since < before || entries_.size() - out.size() > entries_max) out.push_back(id);
+    if (expiry_of(entry, stops) < now || entries_.size() - out.size() > entries_max) out.push_back(id);
   }
   return out;
 }
@@ -116,8 +121,7 @@ void sweep_bin(broker& node) {
   auto& context = node.context();
   const bool needs_room = context.disk_low;
   std::size_t count = 0;
-  for (const auto id :
-       context.bin.due(needs_room ? INT64_MAX : context.now() - message_trash::keeping_time.count())) {
+  for (const auto id : context.bin.due(needs_room ? INT64_MAX : context.now(), context.clock.stops())) {
     const auto claimed = context.bin.claim_entry(id);
     if (!claimed) continue;
     ++count;

@@ -6,6 +6,7 @@
 // Limits    beyond `entries_max`, the oldest entries are erased early.
 #pragma once
 
+#include "base/downtime.hpp"
 #include "base/result.hpp"
 #include "mailbox/queue/trash_entry.hpp"
 
@@ -52,8 +53,10 @@ public:
   [[nodiscard]] std::optional<trash_entry> find(trash_id id) const;
   // Visits all entries, the oldest first. The visitor must not call this object.
   void for_each(const std::function<void(const trash_entry&)>& visit) const;
-  // Returns the entries created before this time, and those in excess of `entries_max`.
-  [[nodiscard]] std::vector<trash_id> due(std::int64_t before) const;
+  // Returns when the entry has been kept for `keeping_time`, apart from the node's stops.
+  [[nodiscard]] static std::int64_t expiry_of(const trash_entry& entry, const downtime& stops) noexcept;
+  // Returns the entries that have expired, and those in excess of `entries_max`.
+  [[nodiscard]] std::vector<trash_id> due(std::int64_t now, const downtime& stops) const;
 
 private:
   [[nodiscard]] claim make_claim(trash_id id);
