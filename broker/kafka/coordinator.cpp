@@ -3,6 +3,7 @@
 #include "actors/simulation.hpp"
 #include "base/fault_injection.hpp"
 #include "base/key_ring.hpp"
+#include "base/readable_text.hpp"
 #include "broker/interfaces/metadata_log.hpp"
 #include "broker/kafka/coordinator_call.hpp"
 #include "broker/kafka/held_replies.hpp"
@@ -13,6 +14,7 @@
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/batch_writer.hpp"
+#include "broker/telemetry/node_events.hpp"
 #include "mailbox/kafka/coordinator_state.hpp"
 #include "mailbox/kafka/topic_encryption.hpp"
 #include "mailbox/routing/topics.hpp"
@@ -58,6 +60,9 @@ public:
         node_{port.origin->node},
         rebalances_{node_.system.metrics().counter_singleton("posthorn", "kafka-rebalances",
                                                              "Rebalances of consumer groups.", "1", true)},
+        dropped_groups_{node_.system.metrics().counter_singleton(
+            "posthorn", "kafka-groups-dropped", "Unused consumer groups that a full coordinator has dropped.",
+            "1", true)},
         used_{std::max(recovered.used, recovered.last)},
         writer_{port} {}
 
@@ -119,8 +124,8 @@ private:
     coordinator_state read{
         coordinator_seed(node_),
         {coordinator_seed(node_), *index, node_.transaction_times.kafka_timeout_max.count()}};
-    const auto restored = read.restore(*records, used_, replaces_mailbox(node_.schema, port_.id),
-                                       {node_.now(), node_.clock.cluster_time()});
+    const auto restored =
+        read.restore(*records, used_, replaces_mailbox(node_.schema, port_.id), environment());
     if (!restored) throw std::runtime_error{restored.error().text};
     state_ = std::move(read);
     monitor_.emplace(port_, *vhost);
@@ -132,6 +137,12 @@ private:
         return index;
     }
     return std::nullopt;
+  }
+
+  [[nodiscard]] group_environment environment(group_topic_lookup find_topic = {}) const {
+    const auto& clock = node_.clock;
+    return {clock.now(), clock.cluster_time(), std::move(find_topic), clock.shared_ahead(),
+            [&clock] { return clock.shared_stops(); }};
   }
 
   // --- requests ---
@@ -199,8 +210,9 @@ private:
       return found != nullptr ? found->topic.get() : nullptr;
     };
     group_effects out;
-    work(group_environment{node_.now(), node_.clock.cluster_time(), lookup}, out);
+    work(environment(lookup), out);
     rebalances_->inc(out.rebalance_count);
+    if (!out.dropped_groups.empty()) report_dropped(out.dropped_groups);
     for (auto& one : out.replies) {
       auto asked = open_.extract(one.ticket);
       expects(!asked.empty(), "a request to a consumer group gets one reply");
@@ -210,13 +222,24 @@ private:
     for (const auto& one : out.inquiries) inquire(one);
   }
 
+  void report_dropped(const std::vector<std::string>& groups) {
+    dropped_groups_->inc(static_cast<std::int64_t>(groups.size()));
+    const auto why = "a coordinator of Kafka groups in vhost " + in_quotes(vhost_name_) +
+                     " is full, so it dropped " + std::to_string(groups.size()) +
+                     " of the groups that were unused for seven days, with their offsets. "
+                     "The oldest was " +
+                     in_quotes(groups.front());
+    node_.log(log_severity::warning, why);
+    keep_event(node_, "groups_dropped", "node", why);
+  }
+
   // --- transactions ---
 
   template <class Work>
   void step_transactions(const Work& work) {
     if (!state_) return;
     transaction_effects out;
-    work(group_environment{node_.now(), node_.clock.cluster_time()}, out);
+    work(environment(), out);
     for (auto& one : out.replies) {
       auto asked = open_transaction_calls_.extract(one.ticket);
       expects(!asked.empty(), "a request about a transaction gets one reply");
@@ -403,6 +426,7 @@ private:
   queue_port& port_;
   node_context& node_;
   caf::telemetry::int_counter* const rebalances_;
+  caf::telemetry::int_counter* const dropped_groups_;
   const sequence used_;
 
   // `load` sets these three.

@@ -37,6 +37,7 @@ const words: Record<string, [string, Kind]> = {
   no_majority: ['no majority', 'bad'],
   majority_back: ['majority back', 'running'],
   bin_erased: ['trash erased', 'bad'],
+  groups_dropped: ['consumer groups dropped', 'bad'],
   alarm_raised: ['alarm raised', 'bad'],
   alarm_cleared: ['alarm cleared', 'running'],
   login_refused: ['login refused', 'trying'],

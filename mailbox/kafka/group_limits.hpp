@@ -17,7 +17,8 @@ inline constexpr std::size_t coordinator_size_max = std::size_t{32} << 20U;  // 
 inline constexpr std::int32_t session_timeout_min = 6000, session_timeout_max = 30 * 60'000;
 // An empty group waits this long for further members, so that those that start together need one rebalance.
 inline constexpr std::int64_t first_join_delay = 500;
-inline constexpr std::int64_t offset_retention = std::int64_t{7} * 86'400'000;
+// A full coordinator may drop a group that has had no member and no commit for this long.
+inline constexpr std::int64_t abandoned_after = std::int64_t{7} * 86'400'000;
 // A group without members and offsets stays this long, so that a client can still describe and delete it.
 inline constexpr std::int64_t unused_group_retention = 600'000;
 

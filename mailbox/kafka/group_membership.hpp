@@ -29,7 +29,8 @@ struct group_reply {
 struct group_effects {
   std::vector<group_reply> replies{};
   std::int64_t rebalance_count = 0;
-  std::vector<step_request> inquiries{};  // Each goes to the coordinator of its transaction.
+  std::vector<step_request> inquiries{};      // Each goes to the coordinator of its transaction.
+  std::vector<std::string> dropped_groups{};  // They were abandoned, and have made room.
 };
 
 // The circumstances of one request or timer.

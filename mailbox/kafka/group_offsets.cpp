@@ -1,5 +1,7 @@
 #include "mailbox/kafka/group_offsets.hpp"
 
+#include <algorithm>
+
 namespace posthorn::kafka {
 
 namespace {
@@ -39,9 +41,8 @@ void group_offsets::erase(const std::string& topic, std::int32_t partition, grou
   if (const auto found = offsets_.find({topic, partition}); found != offsets_.end()) erase(found, changes);
 }
 
-void group_offsets::erase_committed_until(std::int64_t date, group_records& changes) {
-  for (auto one = offsets_.begin(); one != offsets_.end();)
-    one = one->second.value.committed_at <= date ? erase(one, changes) : std::next(one);
+void group_offsets::erase_all(group_records& changes) {
+  while (!offsets_.empty()) erase(offsets_.begin(), changes);
 }
 
 void group_offsets::erase_deleted_topics(const group_topic_lookup& find_topic, group_records& changes) {
@@ -64,6 +65,11 @@ void group_offsets::erase_if_deleted(const std::string& topic, const topic_defin
 const partition_offset* group_offsets::find(const std::string& topic, std::int32_t partition) const {
   const auto found = offsets_.find({topic, partition});
   return found != offsets_.end() ? &found->second.value : nullptr;
+}
+
+bool group_offsets::has_commit_after(std::int64_t date) const noexcept {
+  return std::ranges::any_of(offsets_,
+                             [date](const auto& one) { return one.second.value.committed_at > date; });
 }
 
 std::vector<topic_offsets> group_offsets::all() const {

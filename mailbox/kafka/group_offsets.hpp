@@ -20,7 +20,7 @@ public:
   [[nodiscard]] bool commit(const std::string& topic, const topic_id& id, const partition_offset& offset,
                             std::size_t size_max, group_records& changes);
   void erase(const std::string& topic, std::int32_t partition, group_records& changes);
-  void erase_committed_until(std::int64_t date, group_records& changes);
+  void erase_all(group_records& changes);
   // A topic that was created again under the same name counts as deleted.
   void erase_deleted_topics(const group_topic_lookup& find_topic, group_records& changes);
   // The same for one name. `present` is the topic that has this name now, or null.
@@ -29,6 +29,7 @@ public:
   // Returns null if nothing was committed.
   [[nodiscard]] const partition_offset* find(const std::string& topic, std::int32_t partition) const;
   [[nodiscard]] std::vector<topic_offsets> all() const;
+  [[nodiscard]] bool has_commit_after(std::int64_t date) const noexcept;
   [[nodiscard]] bool is_empty() const noexcept { return offsets_.empty(); }
   // Estimates the memory that the offsets take.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }

@@ -10,6 +10,8 @@ namespace posthorn::kafka {
 namespace {
 
 constexpr std::int64_t group_expiry_interval = 60'000;
+// Commits to a group without members rewrite its record at most this often.
+constexpr std::int64_t use_noting_interval = 3'600'000;
 
 std::size_t bare_group_size(const std::string& id) noexcept { return 512 + 2 * id.size(); }
 
@@ -56,6 +58,8 @@ void group_table::on(group_ticket ticket, const std::string& id, group_request r
     return out.replies.push_back({ticket, answer(groups_.end(), *list, at)});
   if (id.empty() || id.size() > group_limits::name_size_max)
     return out.replies.push_back({ticket, {error_code::invalid_group_id}});
+  if (std::holds_alternative<group_join>(request) || std::holds_alternative<group_commit>(request))
+    make_room(id, at, out);
   const auto group = find_or_add(id);
   const group_step step{at.now, out, ticket, next_random(random_), growth_max(group)};
   std::visit(
@@ -117,6 +121,8 @@ error_code group_table::admit(place group, const group_commit& request, const gr
 group_answer group_table::answer(place group, group_commit& request, const group_environment& at) {
   auto& offsets = group->second.offsets;
   if (const auto wrong = admit(group, request, at); wrong != error_code::none) return {wrong};
+  // `settle` stores the new time.
+  if (at.shared_time() - group->second.empty_since >= use_noting_interval) group->second.empty_since = 0;
   const auto size_max = offsets.size() + growth_max(group);
   for (auto& [name, partitions] : request.offsets) {
     const auto* topic = at.find_topic(name);
@@ -245,15 +251,40 @@ std::optional<std::int64_t> group_table::next_deadline() const {
   return deadlines_.empty() ? due : std::min(due, deadlines_.begin()->first);
 }
 
-// An offset that was committed to an empty group counts from its commit.
+bool group_table::is_idle(place group) const {
+  const auto& members = group->second.members;
+  return members.is_empty() && !members.awaits_member() && !pending_.contains(group->first);
+}
+
 void group_table::expire(place group, const group_environment& at) {
   auto& one = group->second;
   one.offsets.erase_deleted_topics(at.find_topic, changes_);
-  if (!one.members.is_empty() || one.members.awaits_member() || pending_.contains(group->first)) return;
-  if (const auto limit = at.date - group_limits::offset_retention; one.empty_since <= limit)
-    one.offsets.erase_committed_until(limit, changes_);
-  if (one.offsets.is_empty() && one.empty_since <= at.date - group_limits::unused_group_retention)
+  if (is_idle(group) && one.offsets.is_empty() &&
+      one.empty_since <= at.shared_time() - group_limits::unused_group_retention)
     make_blank(group);
+}
+
+// It begins a margin before new groups are refused, and frees a second margin, so that few requests pay for a search.
+void group_table::make_room(const std::string& asked, const group_environment& at, group_effects& out) {
+  const auto margin = size_max_ / 32, full = size_max_ - reserve() - margin;
+  if (size() <= full || at.now < next_search_for_room_) return;
+  const auto stops = at.shared_stops();
+  std::vector<place> abandoned;
+  for (auto group = groups_.begin(); group != groups_.end(); ++group) {
+    const auto& [id, one] = *group;
+    if (id != asked && is_idle(group) &&
+        stops.end_of(one.empty_since, group_limits::abandoned_after) <= at.shared_time() &&
+        !one.offsets.has_commit_after(at.date - group_limits::abandoned_after))
+      abandoned.push_back(group);
+  }
+  std::ranges::stable_sort(abandoned, {}, [](place group) { return group->second.empty_since; });
+  for (const auto group : abandoned) {
+    out.dropped_groups.push_back(group->first);
+    make_blank(group);
+    settle(group, at);
+    if (size() <= full - margin) return;
+  }
+  next_search_for_room_ = at.now + group_expiry_interval;
 }
 
 // --- bookkeeping ---
@@ -270,22 +301,21 @@ bool group_table::is_blank(const entry& group) noexcept {
 
 void group_table::make_blank(place group) {
   auto& one = group->second;
-  one.offsets.erase_committed_until(INT64_MAX, changes_);
+  one.offsets.erase_all(changes_);
   one.members = {};
   changed_groups_.erase(group->first);
   if (std::exchange(one.is_stored, false)) changes_[group_record_key(one.number)].clear();
 }
 
-// New groups leave the last eighth free, so that existing ones can still rebalance and commit.
 std::size_t group_table::growth_max(place group) const noexcept {
-  const auto taken = size() + (is_blank(group->second) ? bare_group_size(group->first) + size_max_ / 8 : 0);
+  const auto taken = size() + (is_blank(group->second) ? bare_group_size(group->first) + reserve() : 0);
   return size_max_ - std::min(size_max_, taken);
 }
 
 void group_table::settle(place group, const group_environment& at) {
   auto& [id, one] = *group;
   const bool has_emptied = one.members.is_empty() && one.empty_since == 0;
-  if (has_emptied) one.empty_since = at.date;
+  if (has_emptied) one.empty_since = at.shared_time();
   if (!one.members.is_empty()) one.empty_since = 0;
   if (one.members.take_change() || (one.is_stored ? has_emptied : !one.offsets.is_empty())) {
     one.is_stored = true;

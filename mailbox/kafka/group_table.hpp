@@ -3,6 +3,7 @@
 // Its owner sends a reply only when all changes up to that reply are durable.
 #pragma once
 
+#include "base/downtime.hpp"
 #include "base/result.hpp"
 #include "mailbox/kafka/group_limits.hpp"
 #include "mailbox/kafka/group_offsets.hpp"
@@ -16,6 +17,10 @@ struct group_environment {
   std::int64_t date = 0;  // For what is stored, in milliseconds since 1970.
   // The offsets of a topic that this does not find are erased, so it must know every topic.
   group_topic_lookup find_topic{};
+  std::int64_t shared_ahead = 0;  // See actors/node_clock.hpp.
+  std::function<downtime()> shared_stops = [] { return downtime{}; };
+
+  [[nodiscard]] std::int64_t shared_time() const noexcept { return now + shared_ahead; }
 };
 
 class group_table {
@@ -34,7 +39,7 @@ public:
           group_effects& out);
   // Takes a step of a transaction that commits offsets.
   [[nodiscard]] step_reply on(const step_request& request, const group_environment& at, group_effects& out);
-  // Ends the sessions and rebalances that are due, and lets offsets and unused groups expire.
+  // Ends the sessions and rebalances that are due, and removes unused groups and the offsets of deleted topics.
   void on_time(const group_environment& at, group_effects& out);
   // Returns when `on_time` is due, or nullopt if there are no groups and no open transactions.
   [[nodiscard]] std::optional<std::int64_t> next_deadline() const;
@@ -50,7 +55,7 @@ private:
     explicit entry(std::uint64_t given) noexcept : number{given}, offsets{given} {}
 
     std::uint64_t number;
-    std::int64_t empty_since = 0;  // A date; 0 while it has members.
+    std::int64_t empty_since = 0;  // In shared time; 0 while it has members. A commit moves it on.
     group_membership members;
     group_offsets offsets;
     bool is_stored = false;
@@ -63,6 +68,8 @@ private:
   [[nodiscard]] place find_or_add(const std::string& id);
   // A request for a missing group gets a blank one, which `settle` removes again unless the request has used it.
   [[nodiscard]] static bool is_blank(const entry& group) noexcept;
+  // New groups leave this much free, so that existing ones can still rebalance and commit.
+  [[nodiscard]] std::size_t reserve() const noexcept { return size_max_ / 8; }
   [[nodiscard]] std::size_t growth_max(place group) const noexcept;
 
   [[nodiscard]] error_code admit(place group, const group_commit& request, const group_environment& at);
@@ -75,7 +82,10 @@ private:
   group_answer answer(place, group_list& request, const group_environment& at);
   group_description describe(place group, bool with_members, bool with_offsets, const group_environment& at);
 
+  [[nodiscard]] bool is_idle(place group) const;
   void expire(place group, const group_environment& at);
+  // Drops abandoned groups, the oldest first, if there is little room for new ones. The group `asked` stays.
+  void make_room(const std::string& asked, const group_environment& at, group_effects& out);
   void make_blank(place group);
   // Brings the records, the size and the deadlines in line with a group that may have changed.
   void settle(place group, const group_environment& at);
@@ -85,7 +95,7 @@ private:
   std::uint64_t last_number_ = 0;
   std::map<std::string, entry> groups_;
   std::set<std::pair<std::int64_t, std::string>> deadlines_;
-  std::int64_t next_expiry_ = 0, next_inquiry_ = 0;
+  std::int64_t next_expiry_ = 0, next_inquiry_ = 0, next_search_for_room_ = 0;
   group_participant participant_;
   pending_offsets pending_;
   group_records changes_;

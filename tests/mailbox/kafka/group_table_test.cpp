@@ -30,13 +30,15 @@ group_join joining(member_identity who = {},
 // A coordinator whose store is a map.
 struct rig {
   [[nodiscard]] group_environment at() const {
-    return {now, now, [this](std::string_view name) { return name == "t" ? &topic : nullptr; }};
+    return {now, now + wall_ahead, [this](std::string_view name) { return name == "t" ? &topic : nullptr; },
+            0, [this] { return stops; }};
   }
   void apply(group_effects& out) {
     for (auto& [key, value] : table.take_changes()) stored[key] = value;
     std::erase_if(stored, [](const auto& one) { return one.second.empty(); });
     for (auto& one : out.replies) REQUIRE(answers.emplace(one.ticket, std::move(one.answer)).second);
     rebalances += out.rebalance_count;
+    dropped.insert(dropped.end(), out.dropped_groups.begin(), out.dropped_groups.end());
   }
   group_ticket send(group_request request) {
     group_effects out;
@@ -82,7 +84,9 @@ struct rig {
   group_table table{0};
   std::string id = "g";
   topic_definition topic{.partition_count = 100};
-  std::int64_t now = 1000 * day, rebalances = 0;
+  std::int64_t now = 1000 * day, rebalances = 0, wall_ahead = 0;
+  downtime stops;
+  std::vector<std::string> dropped;
   group_ticket last = 0;
   group_records stored;
   std::map<group_ticket, group_answer> answers;
@@ -172,24 +176,48 @@ TEST_CASE_METHOD(rig, "a new coordinator restarts the sessions, and revives no m
   CHECK(ask(joining(a)).group.members.size() == 1);
 }
 
-TEST_CASE_METHOD(rig, "offsets expire a week after the group emptied, or after a later commit", "[groups]") {
+TEST_CASE_METHOD(rig, "the offsets of an empty group last as long as their topic", "[groups]") {
   form();
   CHECK(commit({0, 5}, a, 1) == code::none);
-  now += 30 * day;
-  beat(a);
-  pass(1);
-  send(group_leave{{a}});
-  pass(day);
-  CHECK(commit({1, 6}) == code::none);
+  send(group_leave{{a, b}});
+  pass(400 * day);
   fail_over();
-  pass(6 * day - 1);
+  pass(400 * day);
   CHECK(committed(0) == 5);
-  pass(60'000);
-  CHECK(committed(0) == -1);
-  CHECK(committed(1) == 6);
+  topic.id[0] = std::byte{1};
   pass(day);
   CHECK(stored.empty());
   CHECK(table.size() == 0);
+}
+
+TEST_CASE_METHOD(rig, "a full coordinator drops the oldest groups that were unused for a week", "[groups]") {
+  table = group_table{0, 64'000};
+  const auto commit_as = [this](const std::string& group) {
+    id = group;
+    return commit({0, 5});
+  };
+  for (int count = 0; commit_as("old-" + std::to_string(count)) == code::none; ++count) pass(1);
+  pass(6 * day);
+  CHECK(commit_as("old-0") == code::none);
+  CHECK(commit_as("new") == code::policy_violation);
+
+  // Neither a stop nor a change of the wall clock makes a group older.
+  stops.add(now, now + 30 * day);
+  pass(30 * day);
+  wall_ahead = 30 * day;
+  CHECK(commit_as("new") == code::policy_violation);
+  CHECK(dropped.empty());
+
+  pass(day);
+  CHECK(commit_as("new") == code::none);
+  REQUIRE(!dropped.empty());
+  CHECK(dropped.front() == "old-1");
+  CHECK(dropped.size() < 10);
+  fail_over();
+  for (const auto& [group, offset] : {std::pair{"old-0", 5}, {"old-1", -1}, {"old-20", 5}, {"new", 5}}) {
+    id = group;
+    CHECK(committed(0) == offset);
+  }
 }
 
 TEST_CASE_METHOD(rig, "the offsets of a deleted topic are erased without a request", "[groups]") {
