@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/queues/clients/share_queues.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
@@ -24,6 +25,7 @@ namespace {
 // A queue whose oldest message is younger than this, in milliseconds, only has a busy moment.
 constexpr std::int64_t busy_moment = 5000;
 constexpr double filling_seconds_max = 3600;
+constexpr std::int64_t long_absence = 86'400'000;
 
 struct piled_queue {
   const topology* within = nullptr;
@@ -180,8 +182,10 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
     if (!targets) targets = dead_letter_targets(within);
     if (targets->contains(queue->name) || queue->name == parking_queue)
       return add(problem_kind::dead_letters, head_since);
-    if (const auto since = std::max(head_since, taken_at); is_long_ago(since))
-      add(problem_kind::nobody_takes, since);
+    const auto since = std::max(head_since, taken_at);
+    if (!is_long_ago(since)) return;
+    const bool is_absent = queue->name.starts_with(session_queue_prefix) && now - since >= long_absence;
+    add(is_absent ? problem_kind::session_absent : problem_kind::nobody_takes, since);
   });
 }
 
@@ -212,6 +216,11 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
            counted_things(one.ready, "message") + " in " + rough_time((now - one.since) / 1000) +
            ": messages arrive faster than " + counted_things(consumers, "consumer") +
            (consumers == 1 ? " handles them" : " handle them");
+  }
+  if (what == problem_kind::session_absent) {
+    return "the MQTT client of this session has been offline for at least " +
+           rough_time((now - one.since) / 1000) + ": " + waiting + ", with " +
+           counted_things(port.ready_size.load(), "byte");
   }
   if (what == problem_kind::nobody_takes) {
     auto last = port.last_consumer.load();

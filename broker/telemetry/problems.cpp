@@ -41,6 +41,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::journal: return "journal";
     case problem_kind::restarts_low: return "restarts_low";
     case problem_kind::nobody_takes: return "nobody_takes";
+    case problem_kind::session_absent: return "session_absent";
     case problem_kind::stuck: return "stuck";
     case problem_kind::filling: return "filling";
     case problem_kind::growing: return "growing";
@@ -149,6 +150,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer for this queue";
+    case problem_kind::session_absent:
+      return "if the client will not return, end its session: posthorn queues delete" + queue;
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
     case problem_kind::growing: return "start more consumers, make them faster, or publish less";

@@ -38,6 +38,7 @@ enum class problem_kind : std::uint8_t {
   failing,               // turns of a durable actor fail, and are tried again
   unknown_type,          // messages wait for a program that knows their type
   nobody_takes,          // messages wait for a minute without a consumer
+  session_absent,        // messages wait for a day in the session of an MQTT client that is offline
   stuck,                 // consumers are at their prefetch limit, and none has acked or rejected for a minute
   filling,               // a queue is full within an hour at its present rate
   growing,               // the backlog of a queue has grown for a minute, because its consumers are too slow
@@ -83,6 +84,7 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::failing,
                                               problem_kind::unknown_type,
                                               problem_kind::nobody_takes,
+                                              problem_kind::session_absent,
                                               problem_kind::stuck,
                                               problem_kind::filling,
                                               problem_kind::growing,

@@ -13,17 +13,14 @@
 namespace posthorn {
 namespace {
 
-// Packages install the sample, and an upgrade may replace an unchanged copy. So only a new file turns on the settings
+// Packages install the sample, and an upgrade may replace an unchanged copy. So only a new file turns on the setting
 // that could reject what existing clients do.
 std::string settings_for_a_new_node() {
   std::string text{sample_settings};
-  for (const std::string name : {"retained_within_quota", "strict_sends"}) {
-    const auto comment = "# " + name + " = false";
-    const auto at = text.find(comment);
-    expects(at != std::string::npos, "the sample contains every setting");
-    text.replace(at, comment.size(), name + " = true   ");
-  }
-  return text;
+  constexpr std::string_view comment = "# strict_sends = false";
+  const auto at = text.find(comment);
+  expects(at != std::string::npos, "the sample contains every setting");
+  return text.replace(at, comment.size(), "strict_sends = true   ");
 }
 
 exit_code write_settings(const command_context& context, const std::string& path) {

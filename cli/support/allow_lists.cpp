@@ -53,7 +53,7 @@ constexpr std::string_view bundled_error_texts = " error failure last_error prob
 constexpr std::string_view plain_reasons =
     " action action_refused alarm_cleared alarm_raised certificate clock_skew disk filling growing "
     "login_refused majority_back memory no_majority no_worker nobody_takes node_down node_stopped node_up "
-    "quota release_fallback signed_in stuck ";
+    "quota release_fallback session_absent signed_in stuck ";
 // The values of these settings are free text, but no place for a secret.
 constexpr std::string_view bundled_text_settings =
     " access.default_vhost auth.backends auth.oauth2.algorithms cluster.zone http.path_prefix "

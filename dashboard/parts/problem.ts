@@ -242,6 +242,8 @@ function tellOfNode(problem: Problem): ToldProblem {
       return { ...inQueue, title: `${queue} is damaged, and has stopped`, detail: `${detail}; ${problem.remedy}` };
     case 'nobody_takes':
       return { ...inQueue, title: `No consumers for ${queue}${others}` };
+    case 'session_absent':
+      return { ...inQueue, title: `The MQTT client of ${queue}${others} has long been offline` };
     case 'stuck':
       return { ...inQueue, title: `The consumers of ${queue}${others} are not acknowledging` };
     case 'filling':
@@ -304,7 +306,7 @@ export function summary(problems: Problem[]): string {
     problems.filter(one => codes.includes(one.code)).reduce((all, one) => all + (one.count ?? 1), 0);
   const ended = sum('given_up', 'unable');
   const trying = sum('failing', 'handler_stuck', 'restarts_low');
-  const piled = Math.max(sum('nobody_takes', 'stuck', 'growing'), sum('filling'));
+  const piled = Math.max(sum('nobody_takes', 'session_absent', 'stuck', 'growing'), sum('filling'));
   const down = sum('node_down');
   const parts = [
     sum('no_majority') > 0 && 'no majority',

@@ -14,8 +14,6 @@
 namespace posthorn::mqtt {
 namespace {
 
-constexpr std::string_view session_prefix = "mqtt-subscription-";
-
 std::string as_arguments(const field_table& table) {
   std::string out;
   encode_table(table, out);
@@ -48,10 +46,10 @@ std::string actor_name(actor_role role, std::string_view vhost, std::string_view
 std::string actor_of_run(std::uint64_t run) { return role_prefix(actor_role::run) + std::to_string(run); }
 
 std::string session_queue(std::string_view client, bool is_qos_0) {
-  return std::string{session_prefix}.append(client).append(is_qos_0 ? "qos0" : "qos1");
+  return std::string{session_queue_prefix}.append(client).append(is_qos_0 ? "qos0" : "qos1");
 }
 
-bool is_session_queue(std::string_view name) noexcept { return name.starts_with(session_prefix); }
+bool is_session_queue(std::string_view name) noexcept { return name.starts_with(session_queue_prefix); }
 
 std::string queue_of(const subscription& one, std::string_view client) {
   constexpr std::size_t group_size_max = 200;

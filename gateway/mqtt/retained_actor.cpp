@@ -96,8 +96,7 @@ bool exceeds_quota(const state_turn& turn, std::string_view vhost, const table_s
                    std::uint64_t before, std::uint64_t after) {
   // A device can still change its state from "on" to "off" when the quota is used up.
   constexpr std::uint64_t small_size = 1024;
-  if (!turn.config.retained_within_quota || (before != 0 && after <= std::max(before, small_size)))
-    return false;
+  if (before != 0 && after <= std::max(before, small_size)) return false;
   const auto port = turn.owner.find_vhost(std::string{vhost});
   const std::int64_t size_max = port ? port->account->size_max.load() : -1;
   return size_max >= 0 &&

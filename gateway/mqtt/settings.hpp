@@ -18,7 +18,7 @@ struct settings {
   bool ssl_cert_login = false;             // A client without a user name logs in by its certificate.
   std::optional<net::tls_login>
       ssl_cert_client_id_from{};  // The client id must equal this part of the certificate.
-  std::uint32_t max_session_expiry_interval_seconds = 86'400;  // UINT32_MAX: sessions may last for ever
+  std::uint32_t max_session_expiry_interval_seconds = UINT32_MAX;         // UINT32_MAX: no limit
   std::uint32_t max_packet_size_authenticated = std::uint32_t{16} << 20;  // bytes
   std::uint16_t topic_alias_maximum = 16;                                 // in each direction
   std::uint32_t mailbox_soft_limit = 200;  // QoS 0 messages that wait for a congested socket
@@ -27,8 +27,6 @@ struct settings {
   std::uint16_t max_keepalive = 0;           // seconds; 0: no limit
   std::uint32_t max_subscriptions = 10'000;  // per session
   std::uint64_t max_retained = 1'000'000;    // per virtual host
-  bool retained_within_quota = false;        // The byte quota also limits retained messages.
-  bool copy_per_subscription_id = false;     // Overlapping filters get one copy for each identifier.
 };
 
 }  // namespace posthorn::mqtt

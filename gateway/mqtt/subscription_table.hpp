@@ -19,6 +19,8 @@ public:
   [[nodiscard]] auto begin() const noexcept { return all_.begin(); }
   [[nodiscard]] auto end() const noexcept { return all_.end(); }
   [[nodiscard]] std::size_t size() const noexcept { return all_.size(); }
+  // Returns true if a subscription has an identifier.
+  [[nodiscard]] bool has_ids() const noexcept { return id_count_ != 0; }
 
   [[nodiscard]] iterator find(std::string_view filter) {
     if (!index_) return std::ranges::find(all_, filter, &subscription::filter);
@@ -28,6 +30,7 @@ public:
 
   // The filter must be new.
   void add(const subscription& one) {
+    if (one.id != 0) ++id_count_;
     auto at = all_.insert(all_.end(), one);
     if (!index_) {
       if (all_.size() <= scanned_max) return;
@@ -40,11 +43,19 @@ public:
     }
   }
 
+  // The filter must be the same.
+  void replace(iterator at, const subscription& one) {
+    if (at->id != 0) --id_count_;
+    if (one.id != 0) ++id_count_;
+    *at = one;
+  }
+
   void erase(iterator at) {
     if (index_) {
       index_->by_filter.erase(at->filter);
       if (!at->is_shared()) index_->by_topic.remove(at->filter, &*at);
     }
+    if (at->id != 0) --id_count_;
     all_.erase(at);
   }
 
@@ -67,6 +78,7 @@ private:
 
   std::list<subscription> all_;
   std::unique_ptr<index> index_;
+  std::size_t id_count_ = 0;
 };
 
 }  // namespace posthorn::mqtt

@@ -48,7 +48,7 @@ void subscriptions::enter(const subscription& one) {
     live.add(c_.vhost(), one.filter, scope_of(one), owner_);
     live.remove(c_.vhost(), one.filter, scope_of(*before), owner_);
   }
-  *before = one;
+  all_.replace(before, one);
 }
 
 void subscriptions::leave(const subscription& one) {

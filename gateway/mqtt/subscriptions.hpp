@@ -75,7 +75,7 @@ private:
   // Returns false if no subscription wants the message. `share` selects a shared one; empty: all others.
   bool match(const message_view& view, std::string_view share, bool is_live, outbound_message& how);
   [[nodiscard]] bool sends_copies() const noexcept {
-    return c_.shared.config.copy_per_subscription_id && c_.version == protocol_version::v5 && all_.size() > 1;
+    return c_.version == protocol_version::v5 && all_.size() > 1 && all_.has_ids();
   }
   // Returns one copy for each identifier of the matching subscriptions, without an envelope.
   [[nodiscard]] std::map<std::uint32_t, outbound_message> copies_of(const message_view& view) const;

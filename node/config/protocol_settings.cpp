@@ -47,8 +47,6 @@ mqtt::settings mqtt_settings_of(const settings& chosen) {
   out.max_keepalive = static_cast<std::uint16_t>(chosen.mqtt_max_keepalive.count());
   out.max_subscriptions = static_cast<std::uint32_t>(chosen.mqtt_max_subscriptions);
   out.max_retained = chosen.mqtt_max_retained;
-  out.copy_per_subscription_id = chosen.mqtt_copy_per_subscription_id;
-  out.retained_within_quota = chosen.mqtt_retained_within_quota;
   return out;
 }
 

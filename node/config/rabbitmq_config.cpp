@@ -439,6 +439,9 @@ public:
   }
 
   std::string toml() {
+    if (constexpr auto session_limit = "mqtt.max_session_expiry_interval_seconds";
+        !taken_.contains(session_limit))
+      set(session_limit, "86400", "the default of RabbitMQ");
     if (!http_port_.empty() || !http_ip_.empty()) {
       const auto ip = http_ip_.empty() ? "*" : http_ip_;
       set("http.listen",

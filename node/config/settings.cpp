@@ -119,6 +119,18 @@ void check_processes(const settings& values, setting_faults& wrong) {
     wrong.add("workers.process needs a listener for workers: set workers.listen");
 }
 
+void check_mqtt(const settings& values, setting_faults& wrong) {
+  if (!values.mqtt_retained_within_quota)
+    wrong.add(
+        "mqtt.retained_within_quota cannot be false: remove it, and raise quota-bytes by the size of the "
+        "retained messages");
+  if (!values.mqtt_copy_per_subscription_id)
+    wrong.add(
+        "mqtt.copy_per_subscription_id cannot be false: remove it. A client that wants one copy for "
+        "overlapping filters "
+        "gives them the same subscription identifier, or none");
+}
+
 void check_kafka(const settings& values, setting_faults& wrong) {
   if (values.kafka_advertise && !values.kafka_listen)
     wrong.add("kafka.advertise needs kafka.listen: set it with --kafka HOST:PORT");
@@ -168,6 +180,7 @@ void check_node_settings(effective_settings& effective, setting_faults& wrong) {
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
+  if (!wrong.any()) check_mqtt(effective.values, wrong);
   if (!wrong.any()) check_kafka(effective.values, wrong);
   if (!wrong.any()) check_processes(effective.values, wrong);
   if (!wrong.any()) check_logins(effective.values, wrong);

@@ -334,8 +334,8 @@ struct settings {
   std::uint64_t mqtt_receive_maximum = 0;
   std::uint64_t mqtt_prefetch = 0;
   std::uint64_t mqtt_mailbox_soft_limit = 0;
-  bool mqtt_retained_within_quota = false;
-  bool mqtt_copy_per_subscription_id = false;
+  bool mqtt_retained_within_quota = true;
+  bool mqtt_copy_per_subscription_id = true;
 
   protocol_address web_mqtt_listen;
   std::optional<listen_address> web_mqtt_tls_listen;
