@@ -1,6 +1,7 @@
 #include "access/permissions.hpp"
 
 #include "base/readable_text.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <algorithm>
 #include <array>
@@ -176,12 +177,13 @@ bool vhost_permissions::allows_topic(permission which, std::string_view exchange
 
 answer vhost_access::ask(permission which, resource_kind kind, std::string_view name) const {
   if (kind == resource_kind::exchange && name.empty()) name = name_of_default;
-  if (permissions_->allows(which, name)) return std::nullopt;
-  return refusal{refusal::kind::access_refused, std::string{to_string(which)} + " access to " +
-                                                    (kind == resource_kind::queue ? "queue " : "exchange ") +
-                                                    in_quotes(name) + " in vhost " +
-                                                    in_quotes(permissions_->vhost()) + " refused for user " +
-                                                    in_quotes(permissions_->user())};
+  const bool lacks_tag = kind == resource_kind::queue && name == kept_queue && !is_administrator_;
+  if (!lacks_tag && permissions_->allows(which, name)) return std::nullopt;
+  return refusal{refusal::kind::access_refused,
+                 std::string{to_string(which)} + " access to " +
+                     (kind == resource_kind::queue ? "queue " : "exchange ") + in_quotes(name) +
+                     " in vhost " + in_quotes(permissions_->vhost()) + " refused for user " +
+                     in_quotes(permissions_->user()) + (lacks_tag ? ": it needs the tag administrator" : "")};
 }
 
 answer vhost_access::ask_any(resource_kind kind, std::string_view name) const {

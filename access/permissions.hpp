@@ -149,8 +149,9 @@ class vhost_access {
 public:
   using answer = std::optional<refusal>;
 
-  explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions)
-      : permissions_(std::move(permissions)) {}
+  // Only an administrator has any access to the queue of kept messages.
+  explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions, bool is_administrator = false)
+      : permissions_(std::move(permissions)), is_administrator_{is_administrator} {}
 
   [[nodiscard]] const std::shared_ptr<const vhost_permissions>& shared() const noexcept {
     return permissions_;
@@ -188,6 +189,7 @@ private:
   [[nodiscard]] answer ask_topic(permission which, std::string_view exchange, std::string_view key) const;
 
   std::shared_ptr<const vhost_permissions> permissions_;
+  bool is_administrator_;
 };
 
 // The reason why connection.open is refused [amqp 70]: there is no such virtual host, or the user has nothing to do there.

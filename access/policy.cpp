@@ -1,6 +1,7 @@
 #include "access/policy.hpp"
 
 #include "access/policy_key.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
 #include <algorithm>
@@ -164,6 +165,7 @@ field_table merged_definition(const policy* ordinary, const policy* of_operator)
 }
 
 applied_policy apply(const vhost_policies& policies, policy_subject subject, std::string_view name) {
+  if (name == kept_queue && subject != policy_subject::exchange) return {};
   const auto* ordinary = policies.ordinary.match(subject, name);
   const auto* of_operator = policies.of_operator.match(subject, name);
   applied_policy out;

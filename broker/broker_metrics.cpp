@@ -6,6 +6,7 @@
 #include "broker/interfaces/transactions.hpp"
 #include "broker/kafka/mailbox_call.hpp"
 #include "broker/limits/quota_registry.hpp"
+#include "broker/monitoring/kept_report.hpp"
 #include "broker/monitoring/load_history.hpp"
 #include "broker/otlp/span_exporter.hpp"
 #include "broker/queues/queue.hpp"
@@ -253,6 +254,7 @@ std::string broker::metrics() const {
   out.add_all(shared().system.metrics());
   metric_lines lines{out};
   add_mailboxes(vhosts(), *shared().durable, shared().now(), lines);
+  add_kept_metrics(shared(), vhosts(), out);
   add_publishes(shared(), lines);
   add_transactions(*shared().transaction_manager, lines);
   add_kafka_transactions(vhosts(), shared().now(), lines);

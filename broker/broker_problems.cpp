@@ -9,6 +9,7 @@
 #include "broker/journal/map_limit.hpp"
 #include "broker/kafka/topic_problems.hpp"
 #include "broker/limits/quota_registry.hpp"
+#include "broker/monitoring/kept_report.hpp"
 #include "broker/monitoring/queue_problems.hpp"
 #include "broker/publishing/send_rights.hpp"
 #include "broker/publishing/service_subscriptions.hpp"
@@ -140,6 +141,7 @@ std::vector<problem> broker::problems() const {
   for (auto& one : low)
     out.push_back({problem_kind::restarts_low, std::move(one.path), std::move(one.reason)});
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
+  find_kept_problems(vhosts(), out);
   node.discards.find_problems(out);
   node.quotas->find_problems(out);
   find_unchecked_sends(node, out);

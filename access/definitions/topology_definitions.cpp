@@ -5,6 +5,7 @@
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"
 
@@ -275,6 +276,7 @@ private:
       if (!*field) return field->error();
     }
     if (name->empty()) return refused("a queue must have a name");
+    if (*name == kept_queue) return refused(kept_queue_is_reserved().text);
     const auto durable = e.flag("durable", true), auto_delete = e.flag("auto_delete", false);
     if (!durable) return durable.error();
     if (!auto_delete) return auto_delete.error();
@@ -435,7 +437,8 @@ void export_topology(const topology& from, definitions& to) {
     to.exchanges.push_back(entry_of(exchange.definition, from.vhost()));
   });
   from.for_each_queue([&](const queue_ptr& queue) {
-    if (queue->owner || queue->of_actor || queue->role != stream_role::plain) return;
+    if (queue->owner || queue->of_actor || queue->role != stream_role::plain || queue->name == kept_queue)
+      return;
     auto entry = written_entry{vhost}
                      .add("name", queue->name)
                      .add("durable", queue->durable)

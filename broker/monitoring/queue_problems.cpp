@@ -7,6 +7,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <algorithm>
 #include <array>
@@ -140,7 +141,7 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
                 piled_queues& out) {
   std::optional<std::unordered_set<std::string>> targets;
   within.for_each_queue([&](const queue_ptr& queue) {
-    if (!queue->port || queue->of_actor) return;
+    if (!queue->port || queue->of_actor || queue->name == kept_queue) return;
     const working_port working{*queue};
     if (working->is_proxy()) return;
     const auto& port = *working;

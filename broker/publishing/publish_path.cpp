@@ -5,6 +5,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <utility>
 
@@ -87,6 +88,8 @@ std::optional<refusal> publish_path::route(const topology& where, const exchange
   out.queues.clear();
   out.guarded.clear();
   const bool is_default = exchange.definition.name.empty(), is_program = kind_ == publisher_kind::program;
+  if (is_default && key == kept_queue) [[unlikely]]
+    return kept_queue_is_reserved();
   // A program's sends to actors are not traffic of the default exchange.
   if (!is_program || !is_default) out.figures = exchange.figures;
   if (is_scheduled(message.properties())) [[unlikely]] {

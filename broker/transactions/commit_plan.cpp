@@ -5,7 +5,7 @@
 #include "broker/interfaces/leader_calls.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
-#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/topology/late_mailbox.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -34,15 +34,16 @@ void add_source_share(journal_shares& shares, transaction_work::source& source) 
   share.request->part.queues.push_back({port.id, port.origin->name, std::move(source.answers)});
 }
 
-void address_to_scheduler(node_context& node, const std::string& vhost, transaction_work::target& target) {
-  const auto host = node.access->follow.find_vhost(vhost);
-  auto scheduler = host ? find_scheduler(*host) : nullptr;
-  if (!scheduler) return;
-  target.queue = std::move(scheduler);
-  node.counters.scheduled->inc(std::ssize(target.messages));
+void address_to_late_mailbox(node_context& node, const std::string& vhost, transaction_work::target& target) {
+  const auto* const late = late_mailbox_behind(*target.queue);
+  const auto host = late != nullptr ? node.access->follow.find_vhost(vhost) : nullptr;
+  auto found = host ? late->find(*host) : nullptr;
+  if (!found) return;
+  target.queue = std::move(found);
+  late->count(node, target.messages.size());
 }
 
-// Returns false for an actor whose kind is unknown, and for a scheduler that could not be declared.
+// Returns false for an actor whose kind is unknown, and for a late mailbox that could not be declared.
 bool add_target_share(node_context& node, journal_shares& shares, transaction_work::target& target) {
   if (target.messages.empty()) return true;
   auto port = receiving_port(node, *target.queue);
@@ -97,7 +98,7 @@ std::variant<commit_plan, refusal> plan_commit(node_context& node, transaction_w
   journal_shares shares;
   for (auto& one : work.sources) add_source_share(shares, one);
   for (auto& one : work.targets) {
-    if (is_scheduler_entry(*one.queue)) address_to_scheduler(node, work.vhost, one);
+    address_to_late_mailbox(node, work.vhost, one);
     if (!add_target_share(node, shares, one))
       return refusal{refusal::kind::precondition_failed, port_of(*one.queue).described + " is not available"};
   }

@@ -3,7 +3,7 @@
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/leader_calls.hpp"
-#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/topology/late_mailbox.hpp"
 #include "broker/queues/topology/stateful_exchange.hpp"
 #include "broker/transactions/client_commits.hpp"
 #include "broker/transactions/journal_transactions.hpp"
@@ -64,20 +64,24 @@ public:
   [[nodiscard]] bool takes(const queue_definition& queue) const override {
     if (queue.of_actor) return !is_name_of_client(queue.name) && !is_name_of_router(queue.name);
     const auto& target = port_of(queue);
-    if (target.is_forwarding_port()) return is_scheduler_entry(queue);
+    if (target.is_forwarding_port()) return late_mailbox_behind(queue) != nullptr;
     if (target.exchange) return target.delays && !deduplicates(*target.exchange);
     return !target.stream || target.rules()->stream.value_or(stream_rules{}).role == stream_role::plain;
   }
 
   void commit(transaction_work work, std::function<void(commit_result)> then) override {
-    const bool schedules =
-        std::ranges::any_of(work.targets, [](const auto& one) { return is_scheduler_entry(*one.queue); });
-    const auto vhost = schedules ? node_.access->follow.find_vhost(work.vhost) : nullptr;
-    if (!vhost || find_scheduler(*vhost)) return commits_.commit(std::move(work), std::move(then));
-    // The first scheduled message of a virtual host declares its scheduler.
-    vhost->post(import_topology{{scheduler_declaration()},
-                                jobs_->wrap([this, work = std::move(work), then = std::move(then)](
-                                                const auto&) { commits_.commit(work, then); })});
+    std::shared_ptr<vhost_port> vhost;
+    import_topology missing;
+    for (const auto& one : work.targets) {
+      const auto* const late = late_mailbox_behind(*one.queue);
+      if (late == nullptr) continue;
+      vhost = node_.access->follow.find_vhost(work.vhost);
+      if (vhost && !late->find(*vhost)) late->declare(node_, missing);
+    }
+    if (!vhost || missing.commands.empty()) return commits_.commit(std::move(work), std::move(then));
+    missing.when_done = jobs_->wrap(
+        [this, work = std::move(work), then = std::move(then)](const auto&) { commits_.commit(work, then); });
+    vhost->post(std::move(missing));
   }
 
   [[nodiscard]] std::vector<hold_ptr> holds_of(const journal& of, mailbox_id queue) override {

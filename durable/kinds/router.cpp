@@ -8,6 +8,7 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/balance.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -48,13 +49,13 @@ constexpr balance_algorithm algorithm_of(routing how) noexcept {
 // The mailbox of a member, woken if it sleeps; null: it is not there.
 std::shared_ptr<queue_port> reach(actor_directory& actors, const topology& where, const std::string& name) {
   const auto* queue = where.find_queue(name);
-  if (queue != nullptr && (*queue)->is_hidden()) return nullptr;
+  if (name == kept_queue || (queue != nullptr && (*queue)->is_hidden())) return nullptr;
   return queue != nullptr && (*queue)->port ? actors.port_for(**queue) : actors.find(name);
 }
 
 bool is_there(const actor_directory& actors, const topology& where, std::string_view name) {
   const auto* queue = where.find_queue(name);
-  return queue != nullptr ? !(*queue)->is_hidden() : actors.knows(name);
+  return queue != nullptr ? !(*queue)->is_hidden() && name != kept_queue : actors.knows(name);
 }
 
 // Waits for the answers of all mailboxes to which a publish was passed on, then tells its publisher once.

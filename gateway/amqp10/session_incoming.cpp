@@ -165,7 +165,7 @@ void session::publish(link_endpoint& link, const incoming_delivery& which, const
     auto* const work = connection_.transactions().enlist(*which.transaction, *this);
     if (work == nullptr)
       return reject(link, {which.id, which.format, which.is_settled}, coordinator::unknown_id());
-    if (auto why = broker_.hold(work->held, channel_, std::move(made)))
+    if (auto why = broker_.hold(work->held, channel_, std::move(made), is_released && !which.is_settled))
       return reject(link, which, {condition::resource_limit_exceeded, std::move(why->text)});
     if (!is_released) settle(which, {state_kind::accepted});
   } else {

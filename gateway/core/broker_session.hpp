@@ -20,6 +20,7 @@
 #include "gateway/core/session_channel.hpp"
 #include "gateway/core/transaction.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -215,6 +216,9 @@ public:
   // message in: one for several queues is copied if it has another owner.
   std::uint64_t forward(session_channel& c, envelope_ptr message, const std::vector<queue_ptr>& queues,
                         bool mandatory = false);
+  // Sends a message that its queue has rejected to the queue of kept messages, for a protocol that cannot tell its client.
+  // Returns its number, like `forward`.
+  std::uint64_t keep_refused(session_channel& c, const envelope_ptr& message);
   // Takes the place of `route` and `forward` for a message to `parcel_exchange`: broker_session_links.cpp.
   [[nodiscard]] std::optional<refusal> forward_parcel(session_channel& c, const envelope& message);
   // Only counts and traces the message that was routed last, because something else takes it to `queues`.
@@ -368,6 +372,9 @@ private:
                                                           bytes properties);
   std::uint64_t send_publish(session_channel& c, const envelope_ptr& message,
                              const std::vector<queue_ptr>& queues, const reply_route& replies);
+  // Returns true if a message without a queue goes to the queue of kept messages.
+  [[nodiscard]] bool keeps_unroutable(const envelope& message, bool mandatory, bool has_lease) const noexcept;
+  std::uint64_t send_to_keeper(session_channel& c, const envelope_ptr& message, keep_reason reason);
   void on_unroutable(session_channel& c, const envelope& message, bool mandatory, bool has_lease);
 
   void send_deliveries(const std::vector<delivery>& all);

@@ -1,4 +1,5 @@
 // The commit of a transaction [amqp 27]. running_commit.hpp draws its phases.
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/writing/subscribed_actor.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 #include "broker/transactions/outcome_counters.hpp"
@@ -235,6 +236,12 @@ bool broker_session::collect_publishes(running_commit& run, transaction& tx) {
     active_->path.mark(*next->message, next->queues, next->replies.known);
     next->is_marked = true;
     add_atomic_targets(run, *next, *node_.transaction_manager);
+    next->is_kept = next->queues.empty() && !next->replies.known &&
+                    keeps_unroutable(*next->message, next->mandatory, next->had_lease);
+    if (next->is_kept) {
+      work_for_queue(run.work.targets, run.target_index, vhost_->keeper)
+          .messages.push_back(make_stray_letter(node_, next->message, keep_reason::no_queue));
+    }
     slice.spend(1 + next->queues.size());
     if (slice.is_over()) return false;
   }
@@ -305,9 +312,14 @@ void broker_session::commit_publishes(transaction& tx, session_channel& c) {
     active_->path.record(*next->message, queues, next->figures,
                          {c.number, c.confirming, next->mandatory, next->replies.known, next->is_marked});
     queues.erase(queues.begin(), queues.begin() + static_cast<std::ptrdiff_t>(next->atomic_count));
-    send_publish(c, next->message, queues, next->replies);
-    if (queues.empty() && next->atomic_count == 0 && !next->replies.known)
-      on_unroutable(c, *next->message, next->mandatory, next->had_lease);
+    const bool is_unroutable = queues.empty() && next->atomic_count == 0 && !next->replies.known;
+    if (is_unroutable && !next->is_kept &&
+        keeps_unroutable(*next->message, next->mandatory, next->had_lease)) {
+      send_to_keeper(c, next->message, keep_reason::no_queue);
+    } else {
+      send_publish(c, next->message, queues, next->replies);
+    }
+    if (is_unroutable) on_unroutable(c, *next->message, next->mandatory, next->had_lease);
   }
 }
 

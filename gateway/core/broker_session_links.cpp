@@ -6,6 +6,7 @@
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/link_parcel.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 namespace posthorn::gateway {
 
@@ -20,6 +21,8 @@ std::optional<refusal> broker_session::check_link_message(std::string_view excha
     return refusal{refusal::kind::access_refused, "the exchange " + quoted_name(exchange) + " is reserved"};
   const auto& where = snapshot();
   const bool is_routed = link_queue().empty();
+  if (is_routed ? exchange.empty() && key == kept_queue : link_queue() == kept_queue)
+    return kept_queue_is_reserved();
   const auto guarded = is_routed ? find_guarded(node_, where, exchange, key, properties)
                                  : find_guarded(node_, where, "", link_queue());
   return permissions_->sends(node_, where).check(guarded, is_routed ? exchange : "", properties);

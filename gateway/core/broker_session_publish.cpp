@@ -1,4 +1,5 @@
 // A session's publishes: admission, routing, forwarding and settlement.
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/carbon_copies.hpp"
@@ -272,10 +273,29 @@ std::uint64_t broker_session::forward(session_channel& c, envelope_ptr message,
   node_.mark_fan_out(message, queues.size());
   active_->path.record(*message, queues, c.route.figures,
                        {c.number, c.confirming, mandatory, c.route.replies.known});
-  const auto number = send_publish(c, message, queues, c.route.replies);
-  if (queues.empty() && !c.route.replies.known) [[unlikely]]
-    on_unroutable(c, *message, mandatory, lease_ == lease_state::held);
+  if (!queues.empty() || c.route.replies.known) [[likely]]
+    return send_publish(c, message, queues, c.route.replies);
+  const bool has_lease = lease_ == lease_state::held;
+  const auto number = keeps_unroutable(*message, mandatory, has_lease)
+                          ? send_to_keeper(c, message, keep_reason::no_queue)
+                          : send_publish(c, message, queues, c.route.replies);
+  on_unroutable(c, *message, mandatory, has_lease);
   return number;
+}
+
+std::uint64_t broker_session::keep_refused(session_channel& c, const envelope_ptr& message) {
+  return send_to_keeper(c, message, keep_reason::refused);
+}
+
+// The messages of a link stay at its source instead.
+bool broker_session::keeps_unroutable(const envelope& message, bool mandatory,
+                                      bool has_lease) const noexcept {
+  return !mandatory && has_lease && connection_.link() == nullptr && is_kept_without_queue(message);
+}
+
+std::uint64_t broker_session::send_to_keeper(session_channel& c, const envelope_ptr& message,
+                                             keep_reason reason) {
+  return send_publish(c, make_stray_letter(node_, message, reason), {vhost_->keeper}, {});
 }
 
 void broker_session::count_publish(session_channel& c, const envelope& message,

@@ -316,6 +316,7 @@ void connection::on_readable(const boost::system::error_code& failed) {
   if (!session_.is_logged_in()) wanted = std::min(wanted, size_before_login_max - socket_.input().size());
   const auto size = socket_.read_some(std::span{worker_.chunk}.first(wanted), error);
   if (error == boost::asio::error::would_block) return arm_read();
+  if (error && protocol_->has_unplaced_messages()) return stall();
   if (error)
     return on_broken(error == boost::asio::error::eof ? "the client closed the socket" : error.message());
   on_chunk({worker_.chunk.data(), size});

@@ -68,6 +68,8 @@ public:
   virtual void on_end(end_cause /*cause*/, const std::string& /*reason*/) {}
   // The session's callbacks have returned, so the protocol may end the session or destroy channels.
   virtual void after_callbacks() {}
+  // While this is true, the end of the client's input does not end the connection. It is asked again after each event.
+  [[nodiscard]] virtual bool has_unplaced_messages() const noexcept { return false; }
   // Adds what only the protocol knows, such as the heartbeat. The core has filled in the rest.
   virtual void describe(client_report& /*report*/) const {}
 

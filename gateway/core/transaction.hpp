@@ -42,6 +42,7 @@ public:
     bool mandatory = false;
     bool had_lease = true;         // the node's metadata was current when the message was routed
     bool is_marked = false;        // The message tracer has seen it.
+    bool is_kept = false;          // It has no queue, and the transaction manager keeps it.
     std::size_t atomic_count = 0;  // This many of the first queues get it from the transaction manager.
     std::size_t counted_size = 0;  // It had this size when it was added.
 

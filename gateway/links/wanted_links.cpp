@@ -2,6 +2,7 @@
 
 #include "access/access_registry.hpp"
 #include "mailbox/queue/balance.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 namespace posthorn::gateway {
 namespace {
@@ -51,7 +52,7 @@ void add_links_of(const vhost_entry& vhost, const exchange_state& state, std::ve
 
 void add_links_of(const vhost_entry& vhost, const queue_ptr& queue, std::vector<link_spec>& out) {
   const auto arguments = decode_arguments(queue->arguments);
-  if (!arguments || queue->of_actor || queue->owner) return;
+  if (!arguments || queue->of_actor || queue->owner || queue->name == kept_queue) return;
   if (const auto subject = policy_subject_of(*arguments); subject != policy_subject::stream)
     add_federation_links(vhost, subject, queue->name, *arguments, out);
 }

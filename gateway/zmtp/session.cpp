@@ -82,7 +82,7 @@ bool session::on_message(frame_list frames) {
       break;
     case role::producer:
       if (!admit_message()) return false;
-      publish(sends_to_actor_ ? actor_message(queue_, frames) : queue_message(queue_, frames));
+      push(sends_to_actor_ ? actor_message(queue_, frames) : queue_message(queue_, frames));
       break;
     case role::requester:
       if (!admit_message()) return false;

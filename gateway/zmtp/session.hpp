@@ -31,6 +31,9 @@ public:
   void on_drained() override;
   void on_close_request(gateway::end_cause cause, const std::string& reason) override;
   void after_callbacks() override;
+  [[nodiscard]] bool has_unplaced_messages() const noexcept override {
+    return !pushed_.empty() || !unplaced_.empty();
+  }
   void describe(client_report& report) const override;
   void on_delivery(gateway::session_channel& channel, const gateway::channel_holder& consumer,
                    const delivery& what, std::uint64_t tag) override;
@@ -47,6 +50,12 @@ private:
     std::uint64_t number = 0;
     std::string correlation_id{};   // of a request
     std::uint64_t request_tag = 0;  // A reply acknowledges this delivery.
+  };
+  // A producer's message that is not settled yet. Its peer cannot send it again, so the session has to place it.
+  struct pushed_message {
+    std::uint64_t number = 0;
+    envelope_ptr message;
+    bool goes_to_keeper = false;
   };
   // A request that a worker has not replied to.
   struct assigned_request {
@@ -94,6 +103,9 @@ private:
   void on_request(frame_list frames);
   // Returns the number of the publish, or 0 if the connection is closing.
   std::uint64_t publish(result<envelope_ptr> message);
+  void push(const result<envelope_ptr>& message);
+  void settle_pushed(std::uint64_t last, std::span<const std::uint64_t> rejected);
+  void place_again(pushed_message rejected);
   void settle(const unsettled_publish& published, bool is_rejected);
   // Appends the return path. Returns false if the reply has to be dropped.
   [[nodiscard]] bool begin_reply(std::string_view correlation_id);
@@ -127,6 +139,9 @@ private:
 
   // publishes
   std::deque<unsettled_publish> unsettled_;
+  std::deque<pushed_message> pushed_;
+  std::deque<pushed_message>
+      unplaced_;  // These were rejected. The input is stalled until they are sent again.
   std::uint64_t request_count_ = 0, dropped_count_ = 0;
   std::string awaited_reply_;  // A REQ socket waits for the reply with this correlation id, or for none.
 

@@ -13,11 +13,17 @@ namespace {
 
 // A request whose reply was rejected is requeued after this time, so that workers do not repeat it in a tight loop.
 constexpr std::chrono::seconds requeue_delay{1};
+// A message that the queue of kept messages has rejected, too, is offered to its own queue again after this time.
+constexpr std::chrono::milliseconds push_retry_delay{250};
 
 }  // namespace
 
 // A deleted queue is declared again, because closing the connection would lose the messages in its buffers.
 bool session::admit_message() {
+  if (!unplaced_.empty()) {
+    client_.stall();
+    return false;
+  }
   if (!may_declare_queue() || broker_.snapshot().find_queue(queue_) != nullptr) return broker_.admit();
   declare({});
   return false;
@@ -30,9 +36,37 @@ std::uint64_t session::publish(result<envelope_ptr> message) {
   } else if (const auto why = broker_.route(channel, *message)) {
     on_refusal(*why);
   } else {
-    return broker_.forward(channel, std::move(*message), channel.route.queues);
+    // A requester is told if there is no queue.
+    return broker_.forward(channel, std::move(*message), channel.route.queues, is(role::requester));
   }
   return 0;
+}
+
+void session::push(const result<envelope_ptr>& message) {
+  if (const auto number = publish(message))
+    pushed_.push_back({number, *message, broker_.channel().route.queues.empty()});
+}
+
+// The broker session is in the middle of a settlement, so rejected messages are sent in an event of their own.
+void session::settle_pushed(std::uint64_t last, std::span<const std::uint64_t> rejected) {
+  const bool is_retry_timed = !unplaced_.empty();
+  for (; !pushed_.empty() && pushed_.front().number <= last; pushed_.pop_front()) {
+    if (std::ranges::binary_search(rejected, pushed_.front().number))
+      unplaced_.push_back(std::move(pushed_.front()));
+  }
+  if (is_retry_timed || unplaced_.empty()) return;
+  const auto delay = unplaced_.front().goes_to_keeper ? push_retry_delay : std::chrono::milliseconds{0};
+  client_.call_after(delay, [this] {
+    for (auto& one : std::exchange(unplaced_, {})) {
+      if (!client_.is_closing()) place_again(std::move(one));
+    }
+  });
+}
+
+void session::place_again(pushed_message rejected) {
+  if (rejected.goes_to_keeper) return push(rejected.message);
+  const auto number = broker_.keep_refused(broker_.channel(), rejected.message);
+  pushed_.push_back({number, std::move(rejected.message), true});
 }
 
 void session::on_request(frame_list frames) {
@@ -81,6 +115,7 @@ bool session::on_worker_reply(frame_list frames) {
 
 void session::on_settled(gateway::session_channel&, std::uint64_t last,
                          std::span<const std::uint64_t> rejected) {
+  if (is(role::producer)) return settle_pushed(last, rejected);
   for (; !unsettled_.empty() && unsettled_.front().number <= last; unsettled_.pop_front())
     settle(unsettled_.front(), std::ranges::binary_search(rejected, unsettled_.front().number));
   if (is(role::requester) || is(role::worker)) return;

@@ -33,6 +33,11 @@ envelope_ptr make_kept_letter(const envelope& message, const keeping& why, std::
   return letter ? *std::move(letter) : copy_envelope(message, {.persistent = true});
 }
 
+refusal kept_queue_is_reserved() {
+  return {refusal::kind::access_refused,
+          "queue " + quoted_name(kept_queue) + " is reserved: only the broker puts messages there"};
+}
+
 mailbox_rules kept_queue_rules(std::uint64_t size_max) {
   mailbox_rules rules;
   rules.size_max = size_max;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
+#include "mailbox/message/refusal.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
 
 #include <chrono>
@@ -45,6 +46,9 @@ struct keeping {
 // the properties stay as they are.
 [[nodiscard]] envelope_ptr make_kept_letter(const envelope& message, const keeping& why,
                                             std::chrono::seconds date);
+
+// Why nobody may publish or bind to `kept_queue`.
+[[nodiscard]] refusal kept_queue_is_reserved();
 
 // The rules of `kept_queue`, whatever its arguments and the policies say.
 [[nodiscard]] mailbox_rules kept_queue_rules(std::uint64_t size_max);

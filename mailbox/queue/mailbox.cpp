@@ -271,7 +271,7 @@ bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint6
   if (taken != 0) size = size / count * (count - taken);
   count -= taken;
   size += book_->parked_size;
-  if (book_->rules->keeps_letters) return size + next_size > stray_size_max(*book_->rules);
+  if (book_->rules->keeps_letters) return size >= stray_size_max(*book_->rules);
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
   if (!book_->rules->quorum)

@@ -30,7 +30,7 @@ bool mailbox::admits(std::span<const message_size> messages) const {
     if (exceeds_limits(count, size, std::min(count, wanted), one.body, std::exchange(was_full, false)))
       return false;
     ++count;
-    size += std::uint64_t{one.body} + (book_->rules->quorum ? one.properties : 0);
+    size += std::uint64_t{one.body} + (book_->rules->counts_properties() ? one.properties : 0);
   }
   return true;
 }

@@ -1,6 +1,7 @@
 // Whether a command may be carried out, in the order and the words of RabbitMQ.
 #include "mailbox/routing/topology.hpp"
 
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
 #include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -180,6 +181,7 @@ std::optional<refusal> topology::check_ends(destination_kind to, const std::stri
   };
   if (!has_exchange(source)) return missing("exchange", source);
   if (to == destination_kind::queue) {
+    if (destination == kept_queue) return kept_queue_is_reserved();
     if (queues_.find(destination) == nullptr && !is_kind_feed(source, destination))
       return missing("queue", destination);
   } else if (!has_exchange(destination)) {

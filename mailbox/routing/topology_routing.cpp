@@ -4,6 +4,7 @@
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/balance.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/key_prefix.hpp"
@@ -170,7 +171,8 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
   if (start.definition.name.empty()) {
     // Every queue is bound to the default exchange by its name: [amqp 14].
     for_each_key([&](std::string_view key) {
-      if (const auto* queue = queues_.find(key); queue != nullptr && !(*queue)->is_hidden())
+      if (const auto* queue = queues_.find(key);
+          queue != nullptr && !(*queue)->is_hidden() && key != kept_queue)
         out.push_back(*queue);
     });
   } else {

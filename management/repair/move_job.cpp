@@ -9,6 +9,7 @@
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "management/repair/browse_job.hpp"
 #include "management/repair/moved_copy.hpp"
 #include "management/repair/partition_reader.hpp"
@@ -103,8 +104,8 @@ public:
         return refused(no->text);
     }
     auto queues = route_of(*source_.vhost.port->snapshot(), **copy, {.chance = node_.next_chance()});
-    if (queues.empty() && !order_.exchange.empty())
-      return refused("no binding of " + quoted_name(order_.exchange) + " matches the key " +
+    if (queues.empty() && !(*copy)->exchange().empty())
+      return refused("no binding of " + quoted_name((*copy)->exchange()) + " matches the key " +
                      quoted_name(key));
     const bool is_actor = node_.actors_vhost.lock() == source_.vhost.port && !is_internal_actor(key) &&
                           node_.actors->knows(key);
@@ -118,12 +119,15 @@ private:
   [[nodiscard]] result<envelope_ptr> copy_of(const seen_message& seen, sequence place) const {
     auto original = seen.message;
     auto key = order_.routing_key.value_or(std::string{original->routing_key()});
+    auto exchange = order_.exchange;
     if (order_.kind == move_kind::send_back) {
       if (is_handled(*original)) return refused(why_handled(*original));
       const auto died_in = last_queue_of(*original);
       if (!died_in || died_in->size() > envelope::name_size_max) return refused("it is not a dead letter");
       if (*died_in == source_.name) return refused("it was dead-lettered from this same queue");
-      key = *died_in;
+      const bool had_no_queue = died_in->empty() && source_.name == kept_queue;
+      key = had_no_queue ? original->routing_key() : *died_in;
+      if (had_no_queue) exchange = original->exchange();
     } else if (order_.kind == move_kind::park) {
       auto parked = as_parked(original);
       if (!parked) return parked;
@@ -133,7 +137,7 @@ private:
     const auto type = text_property(original->properties(), property::type);
     const bool changes_body = order_.changes.body || !order_.changes.fields.empty();
     const auto printed = type && changes_body ? node_.actors->print_message(*type, original->body()) : "";
-    return make_moved_copy(*original, {order_.exchange, key, {move_, place}, order_.changes, printed});
+    return make_moved_copy(*original, {exchange, key, {move_, place}, order_.changes, printed});
   }
 
   // A parked message is a dead letter, so that it can be sent back. One that is a dead letter already keeps its way back.

@@ -1,6 +1,8 @@
 #include "broker/queues/dead_letters/kept_queue.hpp"
 
+#include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 
 #include <string>
@@ -30,6 +32,20 @@ keep_outcome keep(node_context& node, vhost_port& vhost, const journal& from, ou
   if (!next.add(from, port, letter, now)) return keep_outcome::not_yet;
   next.claim_capacity(*letter);
   return keep_outcome::kept;
+}
+
+bool is_kept_without_queue(const envelope& message) noexcept {
+  const auto name = message.routing_key();
+  return message.persistent() && message.exchange().empty() && !name.starts_with("amq.") &&
+         !is_name_of_client(name);
+}
+
+envelope_ptr make_stray_letter(const node_context& node, const envelope_ptr& message, keep_reason reason) {
+  expects(is_stray(reason), "no queue has had the message");
+  const auto* const text = reason == keep_reason::no_queue ? "no queue or actor had this name"
+                                                           : "the queue or actor was full or unavailable";
+  return make_kept_letter(*without_private_key(message), {reason, message->routing_key(), text},
+                          std::chrono::seconds{node.clock.date() / 1000});
 }
 
 queue_ptr find_kept_queue(const vhost_port& vhost) {

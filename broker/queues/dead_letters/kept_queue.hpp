@@ -27,6 +27,13 @@ inline constexpr std::chrono::milliseconds kept_queue_making_time{50};
 [[nodiscard]] keep_outcome keep(node_context& node, vhost_port& vhost, const journal& from, outgoing& next,
                                 const envelope& message, const keeping& why, std::int64_t now);
 
+// Returns true if a message that reaches no queue is kept. It is persistent, and names a queue that could be declared.
+// The addresses of replies end with their clients, and an exchange may lack subscribers.
+[[nodiscard]] bool is_kept_without_queue(const envelope& message) noexcept;
+// Makes the kept letter of a client's message that no queue has had. Publish it to `vhost_port::keeper`.
+[[nodiscard]] envelope_ptr make_stray_letter(const node_context& node, const envelope_ptr& message,
+                                             keep_reason reason);
+
 // Returns the queue, or null if it is not declared.
 [[nodiscard]] queue_ptr find_kept_queue(const vhost_port& vhost);
 // The same, but it has a missing queue declared if the cluster allows that. Nobody hears when that is done.

@@ -25,11 +25,7 @@ inline constexpr std::string_view scheduler_exchange = "posthorn.scheduled";
   return has_headers(properties) && scheduled_delay_of(properties) > 0;
 }
 
-// Replaces routing for a publish that `is_scheduled`: appends the one destination that takes its `publish_batch`.
+// Replaces routing for a publish that `is_scheduled`: appends the scheduler's entry (late_mailbox.hpp).
 [[nodiscard]] std::optional<refusal> route_scheduled(const vhost_port& vhost, std::vector<queue_ptr>& out);
-
-// Makes that destination, a pseudo queue with a forwarding port.
-[[nodiscard]] queue_ptr make_scheduler_entry(node_context& node, const std::shared_ptr<vhost_port>& vhost);
-[[nodiscard]] bool is_scheduler_entry(const queue_definition& queue) noexcept;
 
 }  // namespace posthorn

@@ -7,6 +7,7 @@
 #include "broker/interfaces/replication.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/clients/queue_peers.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/loading/mailbox_scan.hpp"
 #include "broker/queues/port_factory.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -18,6 +19,7 @@
 #include "broker/queues/writing/batch_encryption.hpp"
 #include "broker/queues/writing/batch_writer.hpp"
 #include "broker/queues/writing/delivery_watch.hpp"
+#include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 #include "mailbox/message/properties.hpp"
@@ -311,6 +313,7 @@ private:
     std::string without_kind;  // an actor that is bound, and whose kind the program lacks
     topology_ptr where;        // It keeps the names in `histories` alive.
     std::vector<std::string_view> histories;
+    bool lacks_exchange = false;  // A scheduled message was published to one that is deleted.
   };
 
   // The queues that it goes to from here; each of them with the port that takes it. A scheduled message
@@ -323,7 +326,8 @@ private:
     const auto* exchange = where->find_exchange(origin_.name);
     if (exchange == nullptr || exchange->definition.id != port_.id) return out;
     if (was_scheduled) exchange = where->find_exchange(message->exchange());
-    if (exchange == nullptr) return out;
+    out.lacks_exchange = exchange == nullptr;
+    if (out.lacks_exchange) return out;
     std::vector<queue_ptr> queues;
     where->route(*exchange, message->routing_key(), message->properties(), queues,
                  {.chance = node_.next_chance(),
@@ -434,9 +438,8 @@ private:
     budget.size += message->bytes().size();
     auto next = released(*message);
     if (!next) {
-      waiting_.take(id, fx_);
-      node_.log(node_context::severity::warning,
-                "a message of " + port_.described + " was dropped: " + next.error().text);
+      if (keep_due(id, message, {keep_reason::undeliverable, "", next.error().text}, now))
+        waiting_.take(id, fx_);
       return;
     }
     (*next)->set_trace_mark(message->trace_mark());
@@ -452,13 +455,35 @@ private:
       blockers_.try_emplace(port_.id);
       return;
     }
+    if (const auto why = why_kept(**next, to); why && !keep_due(id, *next, *why, now)) return;
     waiting_.take(id, fx_);
-    if (!to.without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
-      node_.log(node_context::severity::warning,
-                "messages of " + port_.described + " for actor '" + to.without_kind +
-                    "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
-    }
     send_on(*next, to, true, now);
+  }
+
+  // Returns nullopt if the message reaches all its receivers, or may be dropped.
+  [[nodiscard]] static std::optional<keeping> why_kept(const envelope& message, const destinations& to) {
+    if (!to.without_kind.empty())
+      return keeping{keep_reason::no_kind, to.without_kind,
+                     "the program lacked the actor's kind when it was due"};
+    if (to.lacks_exchange && message.persistent())
+      return keeping{keep_reason::no_queue, "", "its exchange did not exist when it was due"};
+    if (!to.ports.empty() || !is_kept_without_queue(message)) return std::nullopt;
+    return keeping{keep_reason::no_queue, message.routing_key(),
+                   "no queue or actor had this name when it was due"};
+  }
+
+  // Returns false if the message is blocked, because the queue of kept messages cannot take it now.
+  bool keep_due(const delayed_id& id, const envelope_ptr& message, const keeping& why, std::int64_t now) {
+    const auto vhost = origin_.vhost.lock();
+    const auto letter = without_private_key(message);
+    if (vhost && keep(node_, *vhost, origin_.journal, outgoing_, *letter, why, now) == keep_outcome::kept) {
+      waiting_.demand_batch();
+      return true;
+    }
+    const auto behind = vhost ? vhost->keeper->id : port_.id;
+    waiting_.block(id, behind);
+    blockers_.try_emplace(behind);
+    return false;
   }
 
   // A scheduled message can name an actor without a binding, which `waits_for_kinds` does not see.
@@ -922,7 +947,6 @@ private:
   bool has_taken_over_ = false, is_removed_ = false, is_gone_ = false;
   const std::int64_t started_at_ = node_.now();
   std::int64_t waits_for_kinds_until_ = started_at_ + kinds_wait_max, next_look_ = 0;
-  bool has_told_of_kind_ = false;
 };
 
 error not_there() { return {errc::unreachable, "there is no such exchange"}; }

@@ -7,7 +7,7 @@
 #include "broker/queues/queue.hpp"
 #include "broker/queues/replication/succession.hpp"
 #include "broker/queues/topology/alternate_exchanges.hpp"
-#include "broker/queues/topology/scheduled_delivery.hpp"
+#include "broker/queues/topology/late_mailbox.hpp"
 #include "broker/queues/topology/stateful_exchange.hpp"
 #include "broker/queues/vhost.hpp"
 
@@ -76,7 +76,7 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   for (auto& b : recovered.bindings) first.restore(std::move(b));
   auto port = std::make_shared<vhost_port>(node, name, std::make_shared<const topology>(first));
   port->account = node.quotas->account_of(name);
-  port->scheduler = make_scheduler_entry(node, port);
+  make_late_entries(node, port);
   port->queues =
       supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
   port->exchanges =

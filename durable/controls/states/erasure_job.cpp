@@ -12,6 +12,7 @@
 #include "durable/controls/states/state_requests.hpp"
 #include "durable/state/actor_line.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <deque>
 #include <set>
@@ -147,7 +148,7 @@ private:
 
   void ask_dead_letter_queues(const std::string& kind, const json::object& fields) {
     const auto where = vhost()->snapshot();
-    for (const auto& name : {kind + ".dead", std::string{parking_queue}}) {
+    for (const auto& name : {kind + ".dead", std::string{parking_queue}, std::string{kept_queue}}) {
       if (const auto* const queue = where->find_queue(name)) ask_queue("letters", **queue, fields);
     }
   }

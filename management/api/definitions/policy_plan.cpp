@@ -1,6 +1,7 @@
 #include "management/api/definitions/policy_plan.hpp"
 
 #include "access/definitions/topology_definitions.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "management/api/core/json_answer.hpp"
 
 #include <algorithm>
@@ -26,7 +27,7 @@ struct ruled_object {
 std::vector<ruled_object> ruled_objects(const topology& within) {
   std::vector<ruled_object> out;
   within.for_each_queue([&](const queue_ptr& queue) {
-    if (queue->of_actor || queue->is_hidden()) return;
+    if (queue->of_actor || queue->is_hidden() || queue->name == kept_queue) return;
     out.push_back({policy_subject::classic_queue, queue->name, queue->arguments});
     if (!queue->arguments.empty()) out.back().subject = policy_subject_of(out.back().arguments());
   });
