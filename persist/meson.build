@@ -35,7 +35,7 @@ persist_cold = static_library('persist_cold',
   'store/store_copy.cpp', 'store/store_file.cpp', 'store/store_rebuild.cpp', 'tables/access_table.cpp', 'tools/archive.cpp',
   'tools/backup.cpp', 'tools/backup_pieces.cpp', 'tools/compaction.cpp', 'tools/merged_store.cpp', 'tools/renumbering.cpp',
   'tools/segment_backup.cpp', 'tools/verify.cpp',
-  'replicas/restored_transactions.cpp',
+  'replicas/record_salvage.cpp', 'replicas/restored_transactions.cpp',
   override_options: cold_code, cpp_pch: small_pch['core'], kwargs: persist_settings)
 persist_dep = declare_dependency(link_with: [persist, persist_cold], include_directories: root_inc,
   dependencies: [mailbox_dep, lmdb_dep])

@@ -140,9 +140,11 @@ exit_code recover_partitions(const command_context& context, const recovery_orde
   } else if (!context.is_quiet && !recovered.empty()) {
     context.out << "partitions that resume with the records that " << printable(given.from)
                 << " had: " << recovered.size() << " of " << partitions.size() << '\n';
-    if (!given.queue.starts_with(kafka::groups_topic))
-      context.out << "consumer groups are recovered in the same way, under the name " << kafka::groups_topic
-                  << '\n';
+    if (!given.queue.starts_with(kafka::groups_topic)) {
+      context.out
+          << "if a lost node returns with more records, they are kept in the queue PARTITION.recovered\n"
+          << "consumer groups are recovered in the same way, under the name " << kafka::groups_topic << '\n';
+    }
   }
   return code;
 }

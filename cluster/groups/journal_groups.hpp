@@ -43,7 +43,7 @@ struct group_figures {
   // it is not a replica.
   std::optional<std::uint64_t> held{};
   std::chrono::milliseconds lease_time{0};  // 0 unless this node leads
-  std::string obstacle{};  // Says what this leader has been waiting for. Empty while it makes progress.
+  std::string obstacle{};     // Says what this leader has been waiting for. Empty while it makes progress.
   bool wants_copies = false;  // it is defined with more than one replica
 };
 

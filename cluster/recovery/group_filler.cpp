@@ -79,7 +79,6 @@ void group_filler::take() {
 }
 
 result<void> group_filler::read_slice() {
-  const auto& store = with_->node.store.replicas();
   if (!of_log_) {
     std::set<mailbox_id> wanted;
     for (const auto& one : what_.sources) wanted.insert(one.id);
@@ -89,21 +88,11 @@ result<void> group_filler::read_slice() {
   }
   const auto id = what_.sources.front().id;
   atomic_writes with;
-  if (!reading_ && what_.sources.front().is_of_topic) {
-    auto rest = salvage_partition(with_->node.store, id, what_.into, what_.sources.front().into,
-                                  what_.end.changes, what_.end.last);
-    if (!rest) return rest.error();
-    with = std::move(*rest);
-  }
   if (!reading_) {
-    auto opened = mailbox_salvage::open(store, id, std::move(of_log_->at(id)), what_.sources.front().taken);
-    // Only the steps above can be repeated.
-    if (!opened) return corrupted(opened.error().text);
-    reading_ = std::move(*opened);
-    count_ = 0;
+    if (auto opened = open_source(with); !opened) return opened;
   }
-  auto messages = reading_->next(store);
-  if (!messages) return corrupted(messages.error().text);
+  auto messages = next_messages();
+  if (!messages) return messages.error();
   count_ += messages->size();
   if (count_ != 0) with_messages_.insert(id);
   const bool only_looks = what_.into == group_id{} && !what_.instead;
@@ -112,11 +101,55 @@ result<void> group_filler::read_slice() {
   } else if (!only_looks) {
     change_ = change_of(std::move(*messages), std::move(with));
   }
-  if (reading_->is_done() || (only_looks && count_ != 0)) {
+  if (is_source_read() || (only_looks && count_ != 0)) {
     reading_.reset();
     what_.sources.pop_front();
   }
   return {};
+}
+
+result<void> group_filler::open_source(atomic_writes& with) {
+  const auto& from = what_.sources.front();
+  auto& store = with_->node.store;
+  records_.reset();
+  // This comes first, because the old group may apply more meanwhile.
+  auto offsets = stored_offsets_as_sequences(store, from.id);
+  if (!offsets) return offsets.error();
+  offsets_ = std::move(*offsets);
+  if (from.is_of_topic) {
+    auto rest = salvage_partition(store, from.id, what_.into, from.into, what_.end.changes, what_.end.last);
+    if (!rest) return rest.error();
+    with = std::move(*rest);
+  } else if (from.as_messages) {
+    auto records = record_salvage::open(store, *from.as_messages, what_.end.changes, from.taken);
+    if (!records) return records.error();
+    records_ = std::move(*records);
+  }
+  auto opened = mailbox_salvage::open(store.replicas(), from.id, std::move(of_log_->at(from.id)), from.taken);
+  // Only the steps above can be repeated.
+  if (!opened) return corrupted(opened.error().text);
+  reading_ = std::move(*opened);
+  used_ = reading_->used();
+  count_ = 0;
+  return {};
+}
+
+result<std::vector<loaded_message>> group_filler::next_messages() {
+  const auto& store = with_->node.store;
+  if (!reading_->is_done()) {
+    auto messages = reading_->next(store.replicas());
+    if (!messages) return corrupted(messages.error().text);
+    return messages;
+  }
+  auto records = records_->next(store);
+  if (!records) return records.error();
+  std::vector<loaded_message> out;
+  for (auto& one : *records) out.push_back({{++used_.value}, std::move(one)});
+  return out;
+}
+
+bool group_filler::is_source_read() const noexcept {
+  return reading_->is_done() && (!records_ || records_->is_done());
 }
 
 std::string group_filler::change_of(std::vector<loaded_message> messages, atomic_writes with) const {
@@ -124,12 +157,13 @@ std::string group_filler::change_of(std::vector<loaded_message> messages, atomic
   journal_batch batch;
   for (auto& one : messages)
     batch.appends.push_back({one.at, std::move(one.message), false, from.keeps_times ? one.expires_at : 0});
-  if (reading_->is_done()) {
-    const auto used = reading_->used();
+  if (is_source_read()) {
+    auto taken = reading_->committed();
+    taken.add(offsets_);
     with.uses.push_back(
-        {{}, from.into, from.leaves_gap ? end_of_stream_gap(used, with_->node.clock.date()) : used});
+        {{}, from.into, from.leaves_gap ? end_of_stream_gap(used_, with_->node.clock.date()) : used_});
     with.records.push_back({from.into, std::string{fill_record_key},
-                            text_of_note({count_, what_.end.carried, reading_->committed()})});
+                            text_of_note({count_, what_.end.carried, std::move(taken)})});
   }
   const std::array writes{mailbox_write{from.into, &batch, &with}};
   return encoded({.mailboxes = writes, .clock_ahead = with_->node.clock.cluster_ahead()});

@@ -11,6 +11,7 @@
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/store/cluster_executor.hpp"
 #include "persist/replicas/mailbox_salvage.hpp"
+#include "persist/replicas/record_salvage.hpp"
 
 #include <deque>
 #include <optional>
@@ -40,6 +41,7 @@ public:
     bool keeps_times = false;  // otherwise no message expires
     bool leaves_gap = false;   // the sequences continue after a gap: mailbox/queue/stream_gap.hpp
     bool is_of_topic = false;  // its segments and records are kept, too
+    std::optional<record_salvage::source> as_messages{};  // the records of this partition follow its messages
   };
   // Called with the ids of the sources that have messages.
   using outcome = std::function<void(const std::set<mailbox_id>&)>;
@@ -61,6 +63,9 @@ private:
   void take();
   // These run on the committer's thread.
   result<void> read_slice();
+  result<void> open_source(atomic_writes& with);
+  result<std::vector<loaded_message>> next_messages();
+  [[nodiscard]] bool is_source_read() const noexcept;
   [[nodiscard]] std::string change_of(std::vector<loaded_message> messages, atomic_writes with) const;
 
   std::optional<parts> with_;
@@ -69,6 +74,9 @@ private:
 
   std::optional<std::map<mailbox_id, log_remains>> of_log_;
   std::optional<mailbox_salvage> reading_;  // reads the first of the sources
+  std::optional<record_salvage> records_;
+  sequence_set offsets_;  // those of its records that are committed
+  sequence used_{};
   std::uint64_t count_ = 0;                 // messages read from it so far
   std::set<mailbox_id> with_messages_;
   // The last slice that was read is in one of these two.

@@ -42,6 +42,14 @@ std::size_t voter_count(const group_figures& group) {
       std::count_if(group.replicas.begin(), group.replicas.end(), [](const auto& one) { return one.votes; }));
 }
 
+// The records that a recovered partition lacks are kept as messages.
+std::optional<record_salvage::source> records_of(const group_record& old, mailbox_id id,
+                                                 const key_ring& keys) {
+  if (!old.has_partitions) return std::nullopt;
+  const auto& open = old.recoveries.at(id);
+  return record_salvage::source{id, open.name, keys.has_keys() ? keys.current(open.vhost) : nullptr};
+}
+
 }  // namespace
 
 recoveries::recoveries(parts with) : with_{with}, back_{std::make_shared<cluster_executor>(with.network)} {}
@@ -256,6 +264,7 @@ void recoveries::fill(const group_record& old, const group_record& made) {
     const bool is_of_topic = queue && queue->role != stream_role::plain;
     sources.push_back({id, open.taken, into.id, into.is_successor, queue && declares_stream(queue->arguments),
                        is_of_topic});
+    if (!into.is_successor) sources.back().as_messages = records_of(old, id, with_.node.store.keys());
     if (is_of_topic) {
       say(level::warning, "partition " + in_quotes(open.name) + " in vhost " + in_quotes(open.vhost) +
                               " is being recovered from this node's replica");
@@ -300,7 +309,8 @@ void recoveries::look_for_rest(const group_record& old, const std::vector<mailbo
     const auto& open = old.recoveries.at(id);
     all.push_back({.id = id, .awaited_count = open.awaited.size()});
     if (end.has == replica_end::content::whole && end.last > open.taken_index)
-      sources.push_back({id, open.taken});
+      sources.push_back(
+          {.id = id, .taken = open.taken, .as_messages = records_of(old, id, with_.node.store.keys())});
   }
   if (!sources.empty()) {
     const auto waited =

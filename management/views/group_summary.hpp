@@ -29,7 +29,7 @@ struct group_summary {
   std::optional<node_number> leader{};
   std::uint64_t term = 0, committed = 0;
   std::vector<replica_summary> replicas{};
-  double lease_seconds = 0;  // only on the leader
+  double lease_seconds = 0;   // only on the leader
   bool wants_copies = false;  // it is defined with more than one replica
 
   // Returns true if the voters that satisfy `fits` are a majority.
