@@ -1,6 +1,7 @@
 #include "access/replica_count.hpp"
 
 #include "access/promotion.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 
 #include <algorithm>
 #include <span>
@@ -9,7 +10,6 @@ namespace posthorn {
 
 namespace {
 
-constexpr unsigned usual_replica_count = 3;
 // Each number has groups of its own, so clients may choose among a few only.
 constexpr std::int64_t replica_count_max = 9;
 
@@ -46,7 +46,7 @@ result<std::int64_t> mirror_count(const field_table& definition) {
 }  // namespace
 
 std::optional<unsigned> replica_count(const queue_definition& queue, const vhost_policies& policies) {
-  if (!queue.durable || queue.owner || queue.of_actor) return std::nullopt;
+  if (!queue.durable || queue.owner || queue.of_actor || queue.name == kept_queue) return std::nullopt;
   const auto arguments = decode_table(std::as_bytes(std::span{queue.arguments}));
   if (!arguments) return std::nullopt;
   const auto type = policy_subject_of(*arguments);
@@ -59,6 +59,16 @@ std::optional<unsigned> replica_count(const queue_definition& queue, const vhost
   const auto count = count_in(in_force.find(type == policy_subject::stream ? "x-initial-cluster-size"
                                                                            : "x-quorum-initial-group-size"));
   return count > 0 ? odd_count(count) : usual_replica_count;
+}
+
+std::optional<unsigned> default_replica_count(const queue_definition& queue, const vhost_policies& policies) {
+  if (!queue.durable || queue.owner || queue.of_actor || queue.auto_delete) return std::nullopt;
+  if (queue.name == kept_queue) return usual_replica_count;
+  const auto arguments = decode_table(std::as_bytes(std::span{queue.arguments}));
+  if (!arguments || policy_subject_of(*arguments) != policy_subject::classic_queue) return std::nullopt;
+  const auto definition = apply(policies, policy_subject::classic_queue, queue.name).definition;
+  if (definition.contains("ha-mode") && mirror_count(definition)) return std::nullopt;
+  return usual_replica_count;
 }
 
 result<void> check_ha_keys(const field_table& definition) {

@@ -156,6 +156,7 @@ std::vector<problem> broker::problems() const {
     out.push_back({problem_kind::held_copy, "/",
                    "this is a restored copy, and its shovels, federation links and schedules do not run",
                    *since});
+  for (auto& one : node.advice.of(problem_kind::unreplicated)) out.push_back(std::move(one));
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });
   if (auto worst = durability_problem()) out.insert(out.begin(), std::move(*worst));

@@ -9,6 +9,7 @@
 #include "broker/telemetry/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
+#include "cluster/adoption/conversions.hpp"
 #include "cluster/calls/member_calls.hpp"
 #include "cluster/clock/clock_watch.hpp"
 #include "cluster/consensus/schema_replica.hpp"
@@ -136,6 +137,7 @@ public:
     leads_->detach();
     queues_->detach();
     adoptions_->detach();
+    conversions_->detach();
     schema_->detach();
   }
   void let_go() override {
@@ -308,6 +310,8 @@ private:
     leads_ = std::make_unique<node_leaderships>(leader_journal::parts{node, *links_, *groups_, *replicas_},
                                                 *schema_, queues_->addresses(), recovered);
     adoptions_ = std::make_unique<adoptions>(adoptions::parts{node, *links_, *schema_, *groups_, *replicas_});
+    conversions_ =
+        std::make_unique<conversions>(conversions::parts{node, *links_, *schema_, *group_, *groups_});
     recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
                                                                  *replicas_, *leads_, queues_->addresses()});
     successions_ = std::make_unique<successions>(
@@ -382,11 +386,15 @@ private:
     links_->serve();
     leads_->serve();
     groups_->serve();
+    conversions_->serve(running);
     recoveries_->serve(running);
     standbys_->serve(running);
     if (is_removed_) end_waiting();
     run_periodically(*links_, std::chrono::seconds{1}, "the log check", [this] { watch_log(*node_); });
-    run_periodically(*links_, std::chrono::seconds{1}, "the progress check", [this] { watch_progress(); });
+    run_periodically(*links_, std::chrono::seconds{1}, "the progress check", [this] {
+      watch_progress();
+      conversions_->on_tick();
+    });
     watch_log(*node_);
     if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
   }
@@ -496,6 +504,7 @@ private:
   std::unique_ptr<discovery> discovery_;
   std::unique_ptr<node_leaderships> leads_;
   std::unique_ptr<adoptions> adoptions_;
+  std::unique_ptr<conversions> conversions_;
   std::unique_ptr<recoveries> recoveries_;
   std::unique_ptr<successions> successions_;
   std::unique_ptr<failover> failover_;

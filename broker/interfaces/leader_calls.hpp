@@ -26,7 +26,7 @@ namespace posthorn {
 struct queue_port;
 
 // The values travel between nodes.
-enum class call_service : std::uint8_t { queues = 1, kafka = 2, watches = 3 };
+enum class call_service : std::uint8_t { queues = 1, kafka = 2, watches = 3, room = 4 };
 
 struct call_payload {
   std::string bytes;
@@ -78,7 +78,7 @@ protected:
   void dispatch(journal_key to, call_service service, call_payload request, responder then);
 
 private:
-  std::array<std::atomic<std::shared_ptr<const handler>>, 3> handlers_{};
+  std::array<std::atomic<std::shared_ptr<const handler>>, 4> handlers_{};
   // Responders share this, since they may outlive the node.
   std::shared_ptr<std::atomic<bool>> is_stopped_ = std::make_shared<std::atomic<bool>>(false);
 };

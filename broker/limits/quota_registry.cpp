@@ -32,15 +32,6 @@ std::string rounded_size(std::uint64_t size) {
   return size < 10 * mebibyte ? std::to_string(size) + " B" : std::to_string(size / mebibyte) + " MiB";
 }
 
-// New messages may take so many bytes before the disk's alarm. Counting the free pages inside of the file takes time.
-std::uint64_t room_of(const node_context& node, bool with_free_pages) {
-  const auto space = node.store.space(with_free_pages);
-  const auto above = [](std::uint64_t room, std::uint64_t floor) { return room - std::min(room, floor); };
-  const auto room = std::min(above(space.room_on_disk(), node.disk_free_min),
-                             above(space.room_in_map(), std::min(node.disk_free_min, space.map_size / 20)));
-  return above(room, node.publishes.used());
-}
-
 std::optional<std::uint64_t> total_rate_of(const access_registry& access) {
   for (const auto& each : access.global_parameters()) {
     const auto* const fields = each.if_object();
@@ -89,6 +80,14 @@ void count_turns_elsewhere(rate_line& line, std::uint64_t before, std::uint64_t 
 
 }  // namespace
 
+std::uint64_t room_for_messages(const node_context& node, bool with_free_pages) {
+  const auto space = node.store.space(with_free_pages);
+  const auto above = [](std::uint64_t room, std::uint64_t floor) { return room - std::min(room, floor); };
+  const auto room = std::min(above(space.room_on_disk(), node.disk_free_min),
+                             above(space.room_in_map(), std::min(node.disk_free_min, space.map_size / 20)));
+  return above(room, node.publishes.used());
+}
+
 std::string_view quota_wait::text() const noexcept {
   switch (why) {
     case reason::rate: return "the virtual host has reached its quota-rate";
@@ -131,7 +130,7 @@ result<void> quota_registry::check(const access_command& command, const access_r
   if (const auto* limit = std::get_if<put_vhost_limit>(&command)) {
     const auto number = quota_number(limit->value);
     if (!number || !access.find_vhost(limit->vhost)) return {};
-    if (limit->name == "quota-bytes") return check_size(limit->vhost, *number, room_of(node, true));
+    if (limit->name == "quota-bytes") return check_size(limit->vhost, *number, room_for_messages(node, true));
     const auto sum = sum_of_rates(access, limit->vhost) + *number;
     if (limit->name == "quota-rate" && sum > sum_of_rates(access))
       return check_rates(sum, total_rate_of(access));
@@ -224,8 +223,8 @@ void quota_registry::look_at_disk(const node_context& node) {
   std::unique_lock lock{mutex_};
   const auto kept = kept_now();
   lock.unlock();
-  const auto room = room_of(node, false);
-  on_room(kept == 0 || room > kept + plenty ? room : room_of(node, true));
+  const auto room = room_for_messages(node, false);
+  on_room(kept == 0 || room > kept + plenty ? room : room_for_messages(node, true));
 }
 
 void quota_registry::on_room(std::uint64_t room) {

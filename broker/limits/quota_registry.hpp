@@ -29,6 +29,9 @@ namespace posthorn {
 class metrics_text;
 struct node_context;
 
+// New messages may take so many bytes before the disk's alarm. Counting the free pages inside of the file takes time.
+[[nodiscard]] std::uint64_t room_for_messages(const node_context& node, bool with_free_pages);
+
 // The usage that the members of a cluster report to each other.
 struct quota_report {
   using counts = std::map<std::string, std::uint64_t, std::less<>>;

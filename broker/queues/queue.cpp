@@ -12,6 +12,7 @@
 #include "broker/queues/dead_letters/unhandled_letters.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/message_spans.hpp"
+#include "broker/queues/removed_queue.hpp"
 #include "broker/queues/replication/leader_requests.hpp"
 #include "broker/queues/replication/succession.hpp"
 #include "broker/queues/reservations/link_parcels.hpp"
@@ -53,6 +54,7 @@ public:
     if (!begin_work(self)) return;
     peers_.watch_all(self_);
     if (!is_open()) return;
+    box_.pause(port_.pause == queue_port::pause_state::paused);
     restore_transactions();
     restore_parcels();
     box_.restore_delays(reader(), node_.now());
@@ -68,6 +70,9 @@ public:
   void on_idle() override {
     if (!ended_.empty()) [[unlikely]]
       release_ended();
+    pause_if_asked();
+    if (box_.is_paused() && port_.pause != queue_port::pause_state::paused) [[unlikely]]
+      resume();
     if (is_retiring() && !removed_) [[unlikely]]
       retire();
   }
@@ -100,6 +105,7 @@ public:
           {refusal::kind::resource_error, port_.described + " failed and was restarted"});
     mailbox_actor::salvage(into);
     if (requests_) requests_->salvage(into);
+    for (auto& request : std::exchange(paused_fetches_, {})) into.waiting.emplace_back(std::move(request));
     answer_cancellations();
     for (const auto id : late_) tell_timeout(id);
     std::erase_if(into.consumers, [this](const claims::holder& one) {
@@ -239,6 +245,7 @@ private:
       peers_.on_grant(g);
       set_sent_max(g.to, g.sent_max);
     }
+    pause_if_asked();
     run();
   }
 
@@ -322,6 +329,8 @@ private:
   }
 
   void handle(fetch_message& request) {
+    if (box_.is_paused()) [[unlikely]]
+      return paused_fetches_.push_back(std::move(request));
     if (port_.is_quorum && rules_->single_active) {  // [amqp 43]
       refuse(request, refusal::kind::resource_locked,
              "cannot obtain access to locked " + port_.described +
@@ -678,6 +687,7 @@ private:
       self_->send(w.from, reply{w.token, messages_removed{count}});
     answer_cancellations();
     if (requests_) requests_->answer_as_removed();
+    for (const auto& request : std::exchange(paused_fetches_, {})) removed_queue{port_.described}(request);
     if (const auto ended = std::move(transactions_))
       ended->reject_all({refusal::kind::not_found, "no " + port_.described});
     unlist_bin();
@@ -695,6 +705,21 @@ private:
 
   [[nodiscard]] bool is_retiring() const noexcept { return port_.retires != queue_port::retirement::none; }
 
+  // A retirement would cancel a browser, and wait for a transaction.
+  void pause_if_asked() {
+    auto asked = queue_port::pause_state::asked;
+    if (port_.pause.load(std::memory_order_relaxed) != asked) [[likely]]
+      return;
+    if (box_.held_count() != 0 || !browsers_.empty() || (transactions_ && !transactions_->empty())) return;
+    if (port_.pause.compare_exchange_strong(asked, queue_port::pause_state::paused)) box_.pause(true);
+  }
+
+  void resume() {
+    box_.pause(false);
+    for (auto& request : std::exchange(paused_fetches_, {})) handle(request);
+    run();
+  }
+
   void retire() {
     // A browser would start from the beginning at the new port, so it is cancelled instead.
     while (!browsers_.empty()) end_browser(browsers_.back().spec.id, /*is_complete=*/false);
@@ -707,6 +732,7 @@ private:
       box_.release(id);
       peers_.send_to_successor(self_, id);
     }
+    for (auto& request : std::exchange(paused_fetches_, {})) port_.post(std::move(request));
     // The record stays as it is, so the successor reserves the same messages again.
     if (const auto reserved = std::move(parcels_)) {
       for (const auto id : consumers) reserved->detach(id, 0);
@@ -851,6 +877,7 @@ private:
   };
   std::vector<ended_connection> ended_;
   std::vector<waiting_request> deletions_, cancellations_;
+  std::vector<fetch_message> paused_fetches_;
   bool removal_asked_ = false;
 };
 

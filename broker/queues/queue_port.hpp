@@ -205,6 +205,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::weak_ptr<queue_port>> successor;
   enum class retirement : std::uint8_t { none, announced, due, over };
   std::atomic<retirement> retires{retirement::none};
+  enum class pause_state : std::uint8_t { none, asked, paused };
+  std::atomic<pause_state> pause{pause_state::none};
 
   std::shared_ptr<awake_actor> scheduled;  // null unless this is the mailbox of a durable actor
   std::string path;  // of the durable actor whose mailbox this is; empty: it is a queue or an exchange

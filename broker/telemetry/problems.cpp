@@ -59,6 +59,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::held_copy: return "held_copy";
     case problem_kind::stalled: return "stalled";
     case problem_kind::link_relayed: return "link_relayed";
+    case problem_kind::unreplicated: return "unreplicated";
     case problem_kind::unsafe_code: return "unsafe_code";
     case problem_kind::index_incomplete: return "index_incomplete";
     case problem_kind::partition: return "partition";
@@ -108,6 +109,9 @@ std::string remedy_of(const problem& which) {
       return "if this copy replaces the original, stop that, and run `posthorn activate`";
     case problem_kind::stalled: return "posthorn cluster status";
     case problem_kind::link_relayed: return "fix the network or the firewall between the two nodes";
+    case problem_kind::unreplicated:
+      return "start all nodes, free disk space, or stop the consumers for a moment; a policy with ha-mode "
+             "replicates a queue at once, and redelivers its unacked messages";
     case problem_kind::transaction: return "posthorn transactions list";
     case problem_kind::encryption: return "posthorn keys list";
     case problem_kind::auth_backend: return "check the provider, and the settings in auth." + which.path;

@@ -66,6 +66,7 @@ enum class problem_kind : std::uint8_t {
   transaction,           // a transaction is open or in doubt for too long, or has lost a part
   reply_lost,            // a run waits for a reply that a promotion, restore or recovery may have lost
   link_relayed,          // this node reaches a member only through a third one
+  unreplicated,          // durable queues of this node still wait for their copies
   unsafe_code,           // the code of a service that is not strict may give a wrong result
   index_incomplete,      // the code of some actors failed while an index or list was built
 };
@@ -112,6 +113,7 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::transaction,
                                               problem_kind::reply_lost,
                                               problem_kind::link_relayed,
+                                              problem_kind::unreplicated,
                                               problem_kind::unsafe_code,
                                               problem_kind::index_incomplete};
 // Returns the enumerator's name, such as "given_up".

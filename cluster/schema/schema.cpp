@@ -140,7 +140,8 @@ void schema::change(const vhost_change& asked, node_number from, schema_effects&
   if (found == image_.vhosts.end())
     return out.outcomes->assign(what.commands.size(), {being_deleted(what.vhost)});
   auto& in = found->second;
-  placement by{asked.homes, asked.groups_per_node};
+  placement by{
+      .homes = asked.homes, .groups_per_node = asked.groups_per_node, .expects_copies = asked.expects_copies};
   std::erase_if(by.homes, [this](node_number home) { return !image_.members.contains(home); });
   for (const auto& command : what.commands) {
     const bool is_passed_over = what.is_import && is_there(in.where, command);

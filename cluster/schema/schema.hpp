@@ -36,6 +36,9 @@ inline constexpr std::uint16_t exchange_replication_protocol = 4;
 // From this protocol on, there are Kafka topics.
 inline constexpr std::uint16_t topic_protocol = 9;
 
+// From this protocol on, durable classic queues are replicated without a policy.
+inline constexpr std::uint16_t classic_replication_protocol = 20;
+
 // Before `leasing_protocol`, a transient exchange lives as long as the incarnation that declared it, or one
 // whose queues are bound to it.
 struct transient_exchange {
@@ -87,6 +90,7 @@ struct vhost_change {
   // the list is empty.
   std::vector<node_number> homes{};
   unsigned groups_per_node = 1;
+  bool expects_copies = false;  // the proposing node's settings describe a cluster of three or more
 };
 
 // All members support journal groups, so from this change on new queues and actor kinds get a group. New
@@ -94,6 +98,13 @@ struct vhost_change {
 struct replication_change {
   std::map<node_number, std::uint64_t> stores{};  // the snapshot of an older version lacks them
   // Queues with the same replica count are spread over this many groups.
+  unsigned group_count = 1;
+};
+
+// New groups adopt those of these queues that are among the proposing node's `convertible_queues`
+// (cluster/adoption/conversions.hpp).
+struct conversion_change {
+  std::vector<mailbox_id> queues{};
   unsigned group_count = 1;
 };
 
@@ -154,7 +165,7 @@ struct succession_change {
 
 using schema_change =
     std::variant<schema_image, access_change, vhost_change, replication_change, departure_change,
-                 recovery_change, protocol_change, serving_change, succession_change>;
+                 recovery_change, protocol_change, serving_change, succession_change, conversion_change>;
 
 // A node applies the topologies first and then the records. So a virtual host is empty before it is removed,
 // and a node that knows an adopting group knows all of its queues.
@@ -199,12 +210,15 @@ public:
   [[nodiscard]] std::map<mailbox_id, mailbox_id> successors() const;
   // Returns true if a `replication_change` from this node would change anything. It scans every queue.
   [[nodiscard]] bool has_to_replicate(node_number home) const;
+  // Returns the node's queues that have one replica and would get more if they were new, by virtual host. It scans
+  // every queue.
+  [[nodiscard]] std::map<std::string, std::vector<queue_ptr>> convertible_queues(node_number home) const;
 
 private:
   struct placement {
     std::vector<node_number> homes;  // all are members
     unsigned groups_per_node = 1;
-    bool is_partition = false;
+    bool is_partition = false, expects_copies = false;
   };
   struct adoptee {
     std::string vhost;
@@ -252,6 +266,7 @@ private:
 
   // Defined in schema_groups.cpp.
   void change(const replication_change& asked, node_number from, schema_effects& out);
+  void change(const conversion_change& asked, node_number from, schema_effects& out);
   void change(const departure_change&, node_number from, schema_effects& out);
   // Assigns a group to a newly added queue, if it should have one.
   void place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out);
@@ -260,11 +275,13 @@ private:
   group_id group_for(node_number home, unsigned size, const placement& by, schema_effects& out);
   [[nodiscard]] group_record plan_group(node_number home, unsigned size,
                                         const std::vector<node_number>& up) const;
+  [[nodiscard]] group_record plan_adoption(node_number home, unsigned size) const;
   void keep_group(const group_record& group, schema_effects& out);
   void note_spread(group_record group, schema_effects& out);
   void note_growth(schema_effects& out);
   std::set<group_id> forget_groups_of(node_number home, schema_effects& out);
   [[nodiscard]] std::vector<node_number> keepers_beside(node_number home) const;
+  [[nodiscard]] bool replicates_by_default(node_number home, bool expects_copies) const;
   [[nodiscard]] bool can_grow(const group_record& group) const;
   [[nodiscard]] bool seems_to_work(const group_record& group, const std::vector<node_number>& up) const;
   [[nodiscard]] std::vector<adoptee> adoptees_of(node_number home) const;

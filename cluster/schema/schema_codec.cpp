@@ -170,6 +170,13 @@ void put_change(wire::SharedChange::Builder root, const vhost_change& change) {
   put_ids(to.initReleased(length_of(what.released)), what.released);
   put_ids(to.initHomes(length_of(change.homes)), change.homes);
   to.setGroupsPerNode(change.groups_per_node);
+  to.setExpectsCopies(change.expects_copies);
+}
+
+void put_change(wire::SharedChange::Builder root, const conversion_change& change) {
+  auto to = root.initConversion();
+  put_ids(to.initQueues(length_of(change.queues)), change.queues);
+  to.setGroupCount(change.group_count);
 }
 
 void put_change(wire::SharedChange::Builder root, const replication_change& change) {
@@ -395,6 +402,11 @@ schema_change change_in(wire::SharedChange::Reader root) {
   if (root.isFounding()) return image_in(root.getFounding());
   if (root.isDeparture()) return departure_change{};
   if (root.isProtocol()) return protocol_change{known_protocol(root.getProtocol())};
+  if (root.isConversion()) {
+    conversion_change out{{}, std::max(1U, root.getConversion().getGroupCount())};
+    for (const auto id : root.getConversion().getQueues()) out.queues.push_back({id});
+    return out;
+  }
   if (root.isServing()) {
     serving_change out{{}, root.getServing().getSeenIndex()};
     for (const auto node : root.getServing().getStopped()) out.stopped.push_back({node});
@@ -424,6 +436,7 @@ schema_change change_in(wire::SharedChange::Reader root) {
   for (const auto owner : from.getReleased()) out.what.released.push_back({owner});
   for (const auto home : from.getHomes()) out.homes.push_back({home});
   out.groups_per_node = from.getGroupsPerNode();
+  out.expects_copies = from.getExpectsCopies();
   return out;
 }
 

@@ -40,6 +40,14 @@ bool schema::can_grow(const group_record& group) const {
   return group.size != 1 && keepers_beside(group.home).size() >= 2;
 }
 
+// A group costs a classic queue speed, so the queue gets one only where a copy can exist.
+bool schema::replicates_by_default(node_number home, bool expects_copies) const {
+  const auto is_standby = [](const auto& one) { return one.second.is_standby; };
+  return image_.protocol >= classic_replication_protocol &&
+         (expects_copies || keepers_beside(home).size() >= 2 ||
+          std::ranges::any_of(image_.members, is_standby));
+}
+
 group_record schema::plan_group(node_number home, unsigned size, const std::vector<node_number>& up) const {
   std::map<std::uint64_t, std::size_t> founded;
   for (const auto& group : access_.groups()) {
@@ -56,6 +64,13 @@ group_record schema::plan_group(node_number home, unsigned size, const std::vect
   group_record out{{image_.last_group + 1}, home, size, {store_of(home)}};
   for (const auto node : others) out.founders.push_back(store_of(node));
   out.is_only_at_home = !can_grow(out);
+  return out;
+}
+
+group_record schema::plan_adoption(node_number home, unsigned size) const {
+  auto out = plan_group(home, size, {});
+  out.founders.resize(1);
+  out.adopts = true;
   return out;
 }
 
@@ -103,7 +118,10 @@ group_id schema::group_for(node_number home, unsigned size, const placement& by,
 void schema::place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out) {
   const auto home = home_of(declared.queue->id);
   if (!image_.replicates || !image_.members.contains(home)) return;
-  const auto size = replica_count(*declared.queue, access_.find_vhost(in.where.vhost())->policies);
+  const auto rules = access_.find_vhost(in.where.vhost());
+  auto size = replica_count(*declared.queue, rules->policies);
+  if (!size && replicates_by_default(home, by.expects_copies))
+    size = default_replica_count(*declared.queue, rules->policies);
   if (!size) return;
   declared = in_group(*declared.queue, group_for(home, *size, by, out));
   topology::changes again;
@@ -173,9 +191,7 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
   if (!image_.members.contains(from)) return;
   const auto adopting_group = [&](unsigned size, std::vector<std::string> kinds,
                                   bool has_partitions = false) {
-    auto made = plan_group(from, size, {});
-    made.founders.resize(1);
-    made.adopts = true;
+    auto made = plan_adoption(from, size);
     made.has_partitions = has_partitions;
     made.kinds = std::move(kinds);
     keep_group(made, out);
@@ -199,6 +215,39 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
   place_sharded_kinds(access_.kinds_without_group(from), from, {}, /*adopts=*/true, out);
   if (auto kinds = access_.kinds_without_group(from); !kinds.empty())
     adopting_group(on_all_nodes, std::move(kinds));
+}
+
+std::map<std::string, std::vector<queue_ptr>> schema::convertible_queues(node_number home) const {
+  std::map<std::string, std::vector<queue_ptr>> out;
+  if (!image_.replicates || !image_.members.contains(home) || !replicates_by_default(home, false)) return out;
+  for (const auto& [name, in] : image_.vhosts) {
+    const auto rules = access_.find_vhost(name);
+    for (auto& queue : declared_queues(in.where)) {
+      if (queue->group == group_id{} && home_of(queue->id) == home &&
+          default_replica_count(*queue, rules->policies))
+        out[name].push_back(std::move(queue));
+    }
+  }
+  return out;
+}
+
+void schema::change(const conversion_change& asked, node_number from, schema_effects& out) {
+  const std::set<mailbox_id> wanted{asked.queues.begin(), asked.queues.end()};
+  std::vector<group_id> adopting;
+  std::size_t count = 0;
+  for (const auto& [vhost, queues] : convertible_queues(from)) {
+    for (const auto& queue : queues) {
+      if (!wanted.contains(queue->id)) continue;
+      if (adopting.size() < asked.group_count) {
+        const auto made = plan_adoption(from, usual_replica_count);
+        keep_group(made, out);
+        adopting.push_back(made.id);
+      }
+      const auto group = adopting[count++ % adopting.size()];
+      ++group_loads_[group];
+      image_.vhosts.at(vhost).where.follow(in_group(*queue, group), out.topologies[vhost]);
+    }
+  }
 }
 
 // --- replicas that an operator chooses ---------------------------------------------------------------------------

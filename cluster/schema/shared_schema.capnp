@@ -111,8 +111,13 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     protocol @7 :UInt16;                       # needs the protocol that it names, 4 or later
     serving @8 :Serving;                       # needs protocol 4
     succession @9 :Succession;                 # needs protocol 6
+    conversion @10 :Conversion;                # needs protocol 20
   }
 
+  struct Conversion {
+    queues @0 :List(UInt64);
+    groupCount @1 :UInt32;
+  }
   struct Succession {
     step @0 :UInt8;
     groups @1 :List(UInt64);
@@ -155,6 +160,7 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     released @4 :List(UInt64);
     homes @5 :List(UInt64);
     groupsPerNode @6 :UInt32;
+    expectsCopies @7 :Bool;  # has no effect before protocol 20
   }
 }
 

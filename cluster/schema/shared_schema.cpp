@@ -1,9 +1,10 @@
 #include "cluster/schema/shared_schema.hpp"
 
 #include "access/access_record.hpp"
+#include "access/replica_count.hpp"
 #include "base/master_keys.hpp"
 #include "broker/broker.hpp"
-#include "broker/interfaces/metadata_log.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "cluster/consensus/peer_message.hpp"
 #include "cluster/schema/lease_keeper.hpp"
 #include "cluster/schema/protocol_level.hpp"
@@ -23,6 +24,7 @@ namespace posthorn::cluster {
 
 static_assert(schema_protocol_max == member_protocol,
               "a cluster must be able to reach the protocol of its members");
+static_assert(upgraded_protocol == member_protocol, "all features of a release share one gate");
 
 namespace {
 
@@ -66,6 +68,19 @@ std::vector<group_definition> groups_in(const access_registry& access) {
 bool may_change_policies(const schema_effects& effects) {
   return std::any_of(effects.records.begin(), effects.records.end(),
                      [](const access_record& one) { return one.name.starts_with(record_kind::vhost); });
+}
+
+// Such a queue gets no group, even if it should have one.
+bool pins_a_queue(const vhost_change& change) {
+  return std::ranges::any_of(change.what.commands, [](const topology_command& command) {
+    const auto* declared = std::get_if<declare_queue>(&command);
+    return declared != nullptr && declared->stays_here;
+  });
+}
+
+std::size_t planned_node_count(const cluster_settings& settings) {
+  const bool discovers = settings.nodes.empty() && !settings.discovery.source.empty();
+  return discovers ? settings.discovery.expected_nodes : settings.nodes.size();
 }
 
 // Removals need not wait for leases: a node that has missed one routes to a queue that rejects the message.
@@ -119,6 +134,7 @@ public:
         keys_{keys},
         log_{std::move(log)},
         groups_per_node_{settings.groups_per_node},
+        expects_copies_{planned_node_count(settings) >= usual_replica_count},
         down_after_{settings.down_after} {
     network_.listen(topic::schema,
                     {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
@@ -196,6 +212,21 @@ public:
              done(outcomes ? result<bool>{outcomes->front().has_changed} : result<bool>{outcomes.error()});
            }});
   }
+  const std::map<std::string, std::vector<queue_ptr>>& convertible_queues() override {
+    if (!follower_ || has_left_) {
+      convertible_.clear();
+    } else if (std::exchange(may_convert_others_, false)) {
+      convertible_ = truth_.convertible_queues(group_->members()->self);
+    }
+    return convertible_;
+  }
+  void convert(std::vector<mailbox_id> queues, std::function<void(const result<void>&)> done) override {
+    enter({open_change::held{conversion_change{std::move(queues), groups_per_node_}},
+           {},
+           [done = std::move(done)](const auto& outcomes) {
+             done(outcomes ? result<void>{} : result<void>{outcomes.error()});
+           }});
+  }
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
   void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
                        std::function<void(const result<void>&)> done) override {
@@ -220,6 +251,9 @@ public:
     if (may_add_routes(*change) && !effects.topologies.empty()) on_declared();
     protocol_ = truth_.image().protocol;
     if (ticket == protocol_ticket_) protocol_ticket_ = 0;
+    const auto* asked = std::get_if<vhost_change>(&*change);
+    may_convert_others_ = may_convert_others_ || asked == nullptr || pins_a_queue(*asked);
+    if (std::holds_alternative<conversion_change>(*change)) return follow(std::move(effects), role::follows);
     if (std::holds_alternative<replication_change>(*change)) {
       if (ticket != 0) {
         replication_ticket_ = 0;
@@ -229,13 +263,12 @@ public:
     }
     may_replicate_more_ = may_replicate_more_ || may_change_policies(effects) ||
                           std::holds_alternative<protocol_change>(*change);
-    const auto* asked = std::get_if<vhost_change>(&*change);
     const auto own = asked != nullptr && !asked->what.removals.empty() ? role::tells_last : role::tells;
     follow(std::move(effects), follower_ && from == group_->members()->self ? own : role::follows);
   }
 
   void on_started(std::uint64_t index, const member& who) override {
-    may_replicate_more_ = true;
+    may_replicate_more_ = may_convert_others_ = true;
     keeper_->absences().on_heard(who.number);
     follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value, who.is_standby},
                              who.is_promoted, who.is_torn),
@@ -245,7 +278,7 @@ public:
   void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) override {
     // A node that leaves keeps its store as it is.
     if (follower_ && who == group_->members()->self) has_left_ = true;
-    may_replicate_more_ = true;
+    may_replicate_more_ = may_convert_others_ = true;
     const auto count_before = truth_.queue_count(who);
     auto effects = truth_.on_removed(index, who, successor);
     publish_replacements();
@@ -276,7 +309,7 @@ public:
     truth_ = std::move(*restored);
     publish_replacements();
     protocol_ = truth_.image().protocol;
-    may_replicate_more_ = true;
+    may_replicate_more_ = may_convert_others_ = true;
     if (follower_) {
       log_(severity::info, "this node was far behind, and is loading the cluster metadata from a snapshot");
       has_left_ = has_left_ || !truth_.image().members.contains(group_->members()->self);
@@ -616,6 +649,7 @@ private:
         if (auto* asked = std::get_if<vhost_change>(&change)) {
           asked->homes = homes();
           asked->groups_per_node = groups_per_node_;
+          asked->expects_copies = expects_copies_;
         } else if (auto* records = std::get_if<access_change>(&change)) {
           records->up = homes();
         }
@@ -662,6 +696,7 @@ private:
   const key_ring* keys_;
   logger log_;
   const unsigned groups_per_node_;
+  const bool expects_copies_;
   const milliseconds down_after_;
   std::function<bool(node_number)> is_heard_;
   std::vector<node_number> drained_;
@@ -684,6 +719,8 @@ private:
   std::vector<std::function<void(std::vector<group_definition>)>> on_groups_;
   std::optional<std::vector<group_definition>> told_groups_;
   std::uint64_t told_version_ = 0;  // the groups were last read from this version of the access registry
+  std::map<std::string, std::vector<queue_ptr>> convertible_;
+  bool may_convert_others_ = true;  // `convertible_` is outdated
   bool may_replicate_more_ = true;
   // The node's own `replication_change` is under way with this ticket; the last one was applied at this index.
   std::uint64_t replication_ticket_ = 0, replication_index_ = 0;

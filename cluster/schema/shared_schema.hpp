@@ -6,6 +6,7 @@
 
 #include "cluster/consensus/schema_group.hpp"
 #include "cluster/groups/group_definition.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -60,6 +61,11 @@ public:
   virtual void recover(recovery_change step, std::function<void(const result<bool>&)> done) = 0;
   // The same for a step of a split, or of a recovery of actors.
   virtual void succeed(succession_change step, std::function<void(const result<bool>&)> done) = 0;
+  // Returns this node's queues that have one replica and would get more if they were new, by virtual host. Some
+  // may have been deleted since.
+  [[nodiscard]] virtual const std::map<std::string, std::vector<queue_ptr>>& convertible_queues() = 0;
+  // Has new groups adopt some of them. `done` is called when the broker shows that. After an error, it may still happen.
+  virtual void convert(std::vector<mailbox_id> queues, std::function<void(const result<void>&)> done) = 0;
   // These nodes become the owner of no new queue as long as another node can.
   virtual void avoid(std::vector<node_number> drained) = 0;
   // Places the replicas of each group on the named nodes. An empty list restores automatic placement.

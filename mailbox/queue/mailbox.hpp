@@ -323,6 +323,10 @@ public:
     held_max_ = std::max(held_max_, resident_max);
   }
 
+  // While it is paused, consumers get no message, as if they were at their limits.
+  void pause(bool is_paused) noexcept { is_paused_ = is_paused; }
+  [[nodiscard]] bool is_paused() const noexcept { return is_paused_; }
+
   // More is at hand than may be, and what can go to the store is on its way.
   [[nodiscard]] bool waits_for_memory() const noexcept {
     return resident_ - held_resident_ > limits_.resident_max && (under_way_ || has_unsent());
@@ -601,6 +605,7 @@ private:
   [[nodiscard]] holder& holder_of(const consumer_spec& spec);
   entry* next_ready(effects& out);
   entry take_next();
+  [[nodiscard]] bool may_hand_out() const noexcept { return held_resident_ < held_max_ && !is_paused_; }
   void hand_out_next(holder& h, entry& next, effects& out, std::int64_t now);
   void hand_out(holder& h, entry&& e, effects& out, std::int64_t now);
   [[nodiscard]] std::int64_t timeout_of(const consumer_spec& spec) const noexcept;
@@ -686,6 +691,7 @@ private:
   // fixed after construction
   bool durable_;
   bool hands_out_unwritten_ = true, is_replicated_ = false, applies_delivery_limit_ = true;
+  bool is_paused_ = false;
   mailbox_limits limits_;
   // The limit for held bodies that only an acknowledgement frees. Never lowered, or a consumer that answers in large
   // batches could wait for ever.

@@ -132,7 +132,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
   // queue at once.
   const bool leaves_at_once = book_ && book_->rules->quorum;
   // Held bodies that the store does not have are memory that only an acknowledgement gives back.
-  while (!turns_.empty() && held_resident_ < held_max_) {
+  while (!turns_.empty() && may_hand_out()) {
     holder& h = *turns_.front();
     if (!able(h)) {
       if (ready_count() == 0) break;
@@ -177,7 +177,7 @@ void mailbox::dispatch_in_order(effects& out, std::int64_t now) {
 }
 
 void mailbox::hand_out_in_order(effects& out, std::int64_t now) {
-  while (held_resident_ < held_max_) {
+  while (may_hand_out()) {
     if (!order_->anybody()) {
       if (ready_count() != 0) order_->pass_over();
       return;
@@ -207,7 +207,7 @@ bool mailbox::goes_at_once(const envelope& message) {
 
 // Whether a message that comes now, when none is ready, would not have to wait.
 bool mailbox::can_take_at_once(const envelope& message) {
-  if (held_resident_ >= held_max_) return false;
+  if (!may_hand_out()) return false;
   if (order_) return order_->can_take(order_->keyed() ? key_of(message) : std::string{});
   for (; !turns_.empty(); turns_.pop_front()) {
     if (able(*turns_.front())) return true;

@@ -92,7 +92,7 @@ private:
   };
 
   [[nodiscard]] bool may_receive(const holder& consumer) const {
-    if (!has_capacity(consumer) || box_.held_resident_ >= box_.held_max_) return false;
+    if (!has_capacity(consumer) || !box_.may_hand_out()) return false;
     return !box_.book_->rules->single_active ||
            (box_.order_->active() == consumer.spec.id && !box_.order_->gives_way());
   }

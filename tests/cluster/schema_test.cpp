@@ -8,6 +8,7 @@
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/topology_difference.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/topics.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -449,6 +450,67 @@ TEST_CASE("ha-mode replicates durable classic queues, and each home has its olde
   nodes.administrate(remove_policy{policy_kind::ordinary, "/", "p"});
   CHECK(nodes.replicate(second).records.empty());
   CHECK(nodes.group_of("ha2").id == group.id);
+}
+
+TEST_CASE("a durable classic queue is replicated without a policy, once all members are upgraded",
+          "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.apply(protocol_change{classic_replication_protocol - 1});
+  CHECK(nodes.declare(a_queue("old")).id == group_id{});
+  CHECK(nodes.value.convertible_queues(first).empty());
+  nodes.apply(protocol_change{classic_replication_protocol});
+  CHECK(nodes.declare(a_queue("new")).founders.size() == 3);
+  CHECK(nodes.declare(a_queue("transient", false)).id == group_id{});
+  CHECK(nodes
+            .declare(
+                {.name = "own", .durable = true, .exclusive = true, .arguments = {}, .by = client_of(first)})
+            .id == group_id{});
+  CHECK(nodes.declare({.name = "passing", .durable = true, .auto_delete = true, .arguments = {}}).id ==
+        group_id{});
+  CHECK(nodes.value.convertible_queues(first).at("/").size() == 1);
+  nodes.set_policy("", R"({"ha-mode": "exactly", "ha-params": 1})");
+  CHECK(nodes.declare(a_queue("single")).id == group_id{});
+  CHECK(nodes.value.convertible_queues(first).empty());
+  auto kept = a_queue(std::string{kept_queue});
+  kept.server_named = true;
+  CHECK(nodes.declare(kept).founders.size() == 3);
+}
+
+TEST_CASE("a classic queue gets a group only where a copy can exist", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.apply(protocol_change{classic_replication_protocol});
+  nodes.value.on_removed(++nodes.index, third, {});
+  vhost_change declaration{{.vhost = "/", .commands = {a_queue("q")}}};
+  bool is_replicated = true;
+  SECTION("two nodes") { is_replicated = false; }
+  SECTION("a third is awaited") { declaration.expects_copies = true; }
+  SECTION("there is a standby") {
+    nodes.value.on_started(++nodes.index, third, {false, store_of(third), true});
+  }
+  nodes.apply(declaration);
+  CHECK((nodes.group_of("q").id != group_id{}) == is_replicated);
+}
+
+TEST_CASE("a conversion takes only the named queues of its node that should have more replicas", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.propose({.commands = {a_queue("a"), a_queue("b"), a_queue("c"), a_queue("busy"), a_queue("single")}});
+  nodes.declare(a_queue("foreign"), second);
+  nodes.set_policy("single", R"({"ha-mode": "exactly", "ha-params": 1})");
+  conversion_change asked{.group_count = 2};
+  for (const auto* name : {"a", "b", "c", "single", "foreign"}) asked.queues.push_back(nodes.id_of(name));
+  CHECK(nodes.apply(asked).records.empty());
+  nodes.apply(protocol_change{classic_replication_protocol});
+  CHECK_FALSE(nodes.value.has_to_replicate(first));
+  CHECK(nodes.apply(asked).records.size() == 2);
+  const auto group = nodes.group_of("a");
+  CHECK((group.adopts && group.size == 3 && group.founders == std::vector{store_of(first)}));
+  CHECK(nodes.group_of("c").id == group.id);
+  CHECK(nodes.value.queue_count(nodes.group_of("b").id) == 1);
+  for (const auto* name : {"busy", "single", "foreign"}) CHECK(nodes.group_of(name).id == group_id{});
+  CHECK(nodes.apply(asked).records.empty());
 }
 
 // The third node survives, and has recovered the queue "orders", which shares its group with "waits".

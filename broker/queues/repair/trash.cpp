@@ -37,6 +37,11 @@ result<message_trash::claim> message_trash::claim_entry(trash_id id) {
   return make_claim(id);
 }
 
+bool message_trash::is_in_use() const {
+  const std::lock_guard guard{mutex_};
+  return std::ranges::any_of(claims_, [](const auto& each) { return !each.second.expired(); });
+}
+
 void message_trash::add(const trash_entry& part) {
   const std::lock_guard guard{mutex_};
   last_ = std::max(last_, part.id);

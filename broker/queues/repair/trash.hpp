@@ -42,6 +42,8 @@ public:
   [[nodiscard]] claim claim_new(std::int64_t date);
   // Returns `unreachable` if the entry does not exist, and `refused` if it is already claimed.
   [[nodiscard]] result<claim> claim_entry(trash_id id);
+  // Returns true while any entry is claimed.
+  [[nodiscard]] bool is_in_use() const;
 
   void add(const trash_entry& part);
   void remove(trash_id id);

@@ -20,6 +20,22 @@ bool is_from_client(const queue_message& message) noexcept {
 
 }  // namespace
 
+void ask_for_pause(queue_port& queue) {
+  queue.pause = queue_port::pause_state::asked;
+  queue.post(arrived{});
+}
+
+bool has_paused_in_time(queue_port& queue) {
+  auto state = queue_port::pause_state::asked;
+  return !queue.pause.compare_exchange_strong(state, queue_port::pause_state::none) &&
+         state == queue_port::pause_state::paused;
+}
+
+void end_pause(queue_port& queue) {
+  queue.pause = queue_port::pause_state::none;
+  queue.post(arrived{});
+}
+
 void succeed(queue_port& old, const std::shared_ptr<queue_port>& next) {
   next->predecessor = old.shared_from_this();
   old.successor.store(next);

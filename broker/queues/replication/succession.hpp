@@ -9,6 +9,9 @@
 // On other nodes, the old port's outbox accepts nothing new from `due` on, and is `over` when it has
 // delivered the rest. cluster/adoption/ decides on the first two steps, and the actor on the last.
 //
+// A queue may be paused before that. It then has no unacked delivery and makes none, so that its retirement
+// requeues nothing.
+//
 // Threads   any, unless a function says otherwise.
 #pragma once
 
@@ -17,6 +20,12 @@
 #include <memory>
 
 namespace posthorn {
+
+// Asks the queue to pause at its next moment without an unacked delivery.
+void ask_for_pause(queue_port& queue);
+// Withdraws that request, unless the queue has paused already.
+[[nodiscard]] bool has_paused_in_time(queue_port& queue);
+void end_pause(queue_port& queue);
 
 // Makes `next` the successor of `old`. No snapshot may contain `next` yet.
 void succeed(queue_port& old, const std::shared_ptr<queue_port>& next);
