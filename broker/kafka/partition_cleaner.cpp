@@ -29,6 +29,12 @@ void partition_cleaner::check_soon() {
 
 void partition_cleaner::add_removals(log_change& change, std::int64_t needed_from) {
   for (auto& asked : std::exchange(deletions_, {})) {
+    // As in Kafka. The response has no text, so the log names the cause.
+    if (!of_.settings.deletes) {
+      of_.warn("DeleteRecords is refused, because the topic's cleanup.policy does not include 'delete'");
+      answer_as_leader(of_.port.origin->journal, std::move(asked), {error_code::policy_violation});
+      continue;
+    }
     const auto offset = std::get<delete_before>(asked->request).offset;
     if (offset < -1 || offset > of_.log.end()) {
       answer_as_leader(of_.port.origin->journal, std::move(asked), {error_code::offset_out_of_range});

@@ -1,6 +1,7 @@
 #include "cluster/schema/schema.hpp"
 
 #include "access/access_record.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "cluster/schema/topology_difference.hpp"
 #include "mailbox/routing/topics.hpp"
 
@@ -182,6 +183,11 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
     exchange->id = mailbox_at(choose_home(by.homes, from, false), id_source::schema, ++image_.last_mailbox);
   } else if (binding != nullptr) {
     binding->id = {++image_.last_binding};
+  } else if (auto* const deletion = std::get_if<delete_exchange>(&command);
+             deletion != nullptr && image_.protocol < upgraded_protocol) {
+    // In these entries, a topic without feeds is unused. An upgraded node refuses the request before it proposes it.
+    const auto* const found = in.where.find_exchange(deletion->name);
+    if (found != nullptr && found->bindings.empty()) deletion->if_unused = false;
   }
   topology::changes made;
   auto refused = decide(in.where, rules.get(), command, made);

@@ -147,7 +147,10 @@ bool session::must_wait(std::uint16_t number, const any_method& m) const {
   return std::visit(
       [&](const auto& typed) {
         using method_type = std::remove_cvref_t<decltype(typed)>;
-        if constexpr (vhost_methods::contains<method_type>) {
+        if constexpr (std::is_same_v<method_type, method::exchange_delete>) {
+          // A cluster with older members guards a Kafka topic only in a request that follows no other.
+          return typed.if_unused || !requests_.may_follow(request_kind::of_topology);
+        } else if constexpr (vhost_methods::contains<method_type>) {
           return !requests_.may_follow(request_kind::of_topology);
         } else if constexpr (std::is_same_v<method_type, method::queue_declare>) {
           if (!typed.passive) return !requests_.may_follow(request_kind::of_topology);

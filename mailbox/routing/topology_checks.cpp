@@ -99,6 +99,11 @@ std::optional<refusal> topology::check_deletion(const delete_exchange& c) const 
   }
   const auto* found = find_exchange(c.name);
   if (found == nullptr) return std::nullopt;  // [amqp 13]
+  if (c.if_unused && found->topic) {
+    return refusal{kind::precondition_failed,
+                   "exchange " + quoted_name(c.name) + " in vhost " + quoted_name(vhost_) +
+                       " in use: it is a Kafka topic, whose records would be deleted"};
+  }
   if (c.if_unused && !found->bindings.empty()) {
     return refusal{kind::precondition_failed,
                    "exchange " + quoted_name(c.name) + " in vhost " + quoted_name(vhost_) + " in use"};

@@ -53,6 +53,12 @@ void node_administration::export_topology(const std::optional<std::string>& vhos
   }
 }
 
+std::shared_ptr<const topology> node_administration::present_topology(const std::string& vhost) const {
+  broker* const running = broker_;
+  const auto port = running == nullptr ? nullptr : running->find_vhost(vhost);
+  return port == nullptr ? nullptr : port->snapshot();
+}
+
 bool node_administration::is_traced(const std::string& vhost) const {
   broker* const running = broker_;
   const auto port = running == nullptr ? nullptr : running->find_vhost(vhost);

@@ -27,6 +27,7 @@ public:
   void close_connections(const std::optional<std::string>& vhost, const std::optional<std::string>& user,
                          const std::string& reason) override;
   void export_topology(const std::optional<std::string>& vhost, definitions& to) const override;
+  [[nodiscard]] std::shared_ptr<const topology> present_topology(const std::string& vhost) const override;
   void import_topology(imported_topology what,
                        std::function<void(result<std::vector<http::refused_declaration>>)> answer) override;
   [[nodiscard]] bool is_traced(const std::string& vhost) const override;

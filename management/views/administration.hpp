@@ -42,6 +42,10 @@ public:
                                  const std::optional<std::string>& user, const std::string& reason) = 0;
   // Adds the exchanges, queues and bindings of all virtual hosts, or of one.
   virtual void export_topology(const std::optional<std::string>& vhost, definitions& to) const = 0;
+  // Returns null if there is no such virtual host.
+  [[nodiscard]] virtual std::shared_ptr<const topology> present_topology(const std::string& /*vhost*/) const {
+    return nullptr;
+  }
   // Answers when all of it is durable, with what was refused.
   virtual void import_topology(imported_topology what,
                                std::function<void(result<std::vector<refused_declaration>>)> answer) = 0;

@@ -6,6 +6,7 @@
 #include "access/replica_count.hpp"
 #include "access/topology_rules.hpp"
 #include "base/readable_text.hpp"
+#include "mailbox/routing/topics.hpp"
 #include "management/api/core/running_imports.hpp"
 #include "management/api/definitions/link_author.hpp"
 #include "management/views/administration.hpp"
@@ -13,6 +14,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -35,6 +37,41 @@ void append(std::vector<std::string>& to, std::vector<std::string> more) {
 std::string text_of_entry(const boost::json::value& entry, std::string_view field) {
   return entry.is_object() ? text_in(entry.get_object(), field).value_or("") : "";
 }
+
+// A Kafka topic shares its name with exchanges, but a binding from it is a feed, which ignores its key. So a file and
+// the node have to agree on which names are topics.
+class topic_names {
+public:
+  // Takes the commands of one virtual host in their order. Returns why this one has to be left out.
+  [[nodiscard]] std::optional<std::string> conflict_of(const topology_command& command, const topology& now) {
+    if (const auto* const exchange = std::get_if<declare_exchange>(&command)) {
+      is_topic_in_file_.try_emplace(exchange->name, kafka::declares_topic(*exchange));
+      return conflict_about(exchange->name, now);
+    }
+    const auto* const binding = std::get_if<bind>(&command);
+    if (binding == nullptr) return std::nullopt;
+    if (auto why = conflict_about(binding->source, now)) return why;
+    const bool names_target =
+        binding->kind == destination_kind::exchange && is_topic_in_file_.contains(binding->destination);
+    return names_target ? conflict_about(binding->destination, now) : std::nullopt;
+  }
+
+private:
+  [[nodiscard]] std::optional<std::string> conflict_about(const std::string& name,
+                                                          const topology& now) const {
+    const auto* const present = now.find_exchange(name);
+    const auto in_file = is_topic_in_file_.find(name);
+    const bool means_topic = in_file != is_topic_in_file_.end() && in_file->second;
+    if (present == nullptr || static_cast<bool>(present->topic) == means_topic) return std::nullopt;
+    const auto quoted = in_quotes(shortened(name));
+    if (means_topic) return quoted + " is an exchange here, and a Kafka topic in the file";
+    return quoted +
+           " is a Kafka topic here, but not in the file, and a binding from a topic forwards all its "
+           "records, whatever its key";
+  }
+
+  std::map<std::string, bool> is_topic_in_file_;
+};
 
 // The import of one file, from its first step to its answer.
 class file_import : public std::enable_shared_from_this<file_import> {
@@ -176,10 +213,22 @@ private:
     while (count < portion_max && !topology_.commands.empty()) {
       auto& [vhost, commands] = *topology_.commands.begin();
       auto& next = portion.commands[vhost];
-      for (; count < portion_max && declared_ < commands.size(); ++count)
-        next.push_back(std::move(commands[declared_++]));
+      const auto now = node_.present_topology(vhost);
+      while (count < portion_max && declared_ < commands.size()) {
+        auto& command = commands[declared_++];
+        // It is not kept for exports, where it would be read as a feed.
+        if (const auto why = now ? topics_.conflict_of(command, *now) : std::nullopt) {
+          report_.left_out.push_back(described(command) + " in virtual host '" + shortened(vhost) +
+                                     "': " + *why);
+          ++progress_->done;
+          continue;
+        }
+        next.push_back(std::move(command));
+        ++count;
+      }
       if (declared_ < commands.size()) break;
       declared_ = 0;
+      topics_ = {};
       topology_.commands.erase(topology_.commands.begin());
     }
     if (count == 0) return keep(refused_);
@@ -233,6 +282,7 @@ private:
   const std::shared_ptr<import_progress> progress_;
   std::size_t added_count_ = 0;  // parameters that are not entries of the file
   std::size_t declared_ = 0;     // commands of the first virtual host in `topology_` that are handed over
+  topic_names topics_;           // of that virtual host
   std::vector<refused_declaration> refused_;
 };
 
