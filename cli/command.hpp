@@ -29,6 +29,7 @@ struct command_context {
   std::string named_node{};             // from -n; empty if the option is absent
   // The node was not found. Only support-bundle runs in spite of that.
   std::optional<error> node_failure{};
+  bool is_confirmed = false;  // from --yes: cli/erasure.hpp
 
   // One line to `err`; the exit code that fits the error.
   [[nodiscard]] exit_code fail(const error& failure) const;

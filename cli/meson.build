@@ -10,7 +10,7 @@ cli = static_library('cli',
   'bench/topology_plan.cpp', 'bench/zmtp_client.cpp',
   override_options: hot_code, cpp_pch: small_pch['json'], kwargs: cli_settings)
 cli_cold = static_library('cli_cold',
-  'api_request.cpp', 'command_line.cpp', 'http_client.cpp', 'own_node.cpp', 'temporary_directory.cpp', 'usage_error.cpp', 'bench/bench.cpp',
+  'api_request.cpp', 'command_line.cpp', 'erasure.cpp', 'http_client.cpp', 'own_node.cpp', 'temporary_directory.cpp', 'usage_error.cpp', 'bench/bench.cpp',
   'bench/bench_report.cpp', 'bench/idle_load.cpp', 'bench/process_memory.cpp', 'cluster/backup_plan.cpp',
   'cluster/cluster.cpp', 'cluster/cluster_backup.cpp', 'cluster/cluster_maintenance.cpp', 'cluster/cluster_recover.cpp',
   'cluster/cluster_recover_directory.cpp', 'cluster/cluster_status.cpp', 'cluster/former_node.cpp',

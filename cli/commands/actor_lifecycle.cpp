@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/api_request.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
 
@@ -29,6 +30,11 @@ exit_code search_by_index(const command_context& c, const lifecycle_options& o) 
 }
 
 exit_code forget_durable(const command_context& c, const lifecycle_options& o) {
+  if (o.is_prefix) {
+    if (const auto may = confirm_loss(c, [&] { return loss_of_actors(c.access, o.name, o.has_all_traces); });
+        !may)
+      return c.fail(may.error());
+  }
   boost::json::object body{{o.is_prefix ? "prefix" : "name", o.name}};
   if (o.has_all_traces) body["all_traces"] = true;
   std::uint64_t count = 0, message_count = 0, reply_count = 0, letter_count = 0;
@@ -80,6 +86,7 @@ void add_actor_lifecycle(CLI::App& app, command_context& context) {
   forget->add_option("NAME", whom->name, "Actor name, such as order/7")->required()->option_text(" ");
   forget->add_flag("--prefix", whom->is_prefix, "Erase all actors whose names start with NAME");
   forget->add_flag("--all-traces", whom->has_all_traces, "Also erase its replies, messages and child runs");
+  add_yes_flag(*forget, context);
 }
 
 }  // namespace posthorn

@@ -8,6 +8,7 @@
 #include "cli/command.hpp"
 #include "cli/commands/definitions_upload.hpp"
 #include "cli/commands/plans.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/usage_error.hpp"
@@ -77,6 +78,10 @@ public:
     }
     command& with_plan() {
       app->add_flag("--plan", options->is_plan, "Dry run: show which queues would change, and how");
+      return *this;
+    }
+    command& with_yes(command_context& context) {
+      add_yes_flag(*app, context);
       return *this;
     }
     command& if_there() {
@@ -232,6 +237,13 @@ exit_code trace(const command_context& c, const std::string& vhost, bool is_on) 
                    : "tracing is off in " + vhost);
 }
 
+exit_code delete_vhost_of(const command_context& c, const access_options& o) {
+  if (const auto may = confirm_loss(c, [&] { return loss_of_vhost(c.access, o.name); }); !may)
+    return c.fail(may.error());
+  return order_to_delete(c, "/api/vhosts/" + percent_encoded(o.name), "deleted virtual host " + o.name,
+                         o.if_exists);
+}
+
 void add_vhosts(CLI::App& app, command_context& context) {
   group vhosts{app, context, "vhosts", "Manage virtual hosts"};
   vhosts.add("list", "List virtual hosts", [](const command_context& c, const access_options&) {
@@ -259,12 +271,8 @@ void add_vhosts(CLI::App& app, command_context& context) {
   added.app->add_flag("--if-missing", added.options->if_missing,
                       "Succeed without changes if it already exists");
   added.app->add_option("--tags", added.options->tags, "Free-form tags")->delimiter(',')->option_text("A,B");
-  vhosts
-      .add("delete", "Delete a virtual host with its queues and messages",
-           [](const command_context& c, const access_options& o) {
-             return order_to_delete(c, "/api/vhosts/" + percent_encoded(o.name),
-                                    "deleted virtual host " + o.name, o.if_exists);
-           })
+  vhosts.add("delete", "Delete a virtual host with its messages; asks first", delete_vhost_of)
+      .with_yes(context)
       .if_there()
       .needs("NAME", &access_options::name, "Virtual host name");
   vhosts
@@ -378,6 +386,19 @@ std::string policy_path(const access_options& o) {
   return policies_path(o) + '/' + percent_encoded(o.vhost) + '/' + percent_encoded(o.name);
 }
 
+// The next policy that matches applies instead, and may have lower limits.
+exit_code clear_policy_of(const command_context& c, const access_options& o) {
+  if (o.is_plan) return show_policy_plan(c, "DELETE", policy_path(o), "");
+  if (const auto may = confirm_loss(c,
+                                    [&] {
+                                      return loss_of_policies(c.access, {"DELETE", policy_path(o) + "?plan"});
+                                    });
+      !may)
+    return c.fail(may.error());
+  return order_to_delete(c, policy_path(o), "deleted policy " + o.name + " of virtual host " + o.vhost,
+                         o.if_exists);
+}
+
 void add_policies(CLI::App& app, command_context& context) {
   group policies{app, context, "policies", "Apply settings to queues and exchanges by pattern"};
   policies
@@ -405,6 +426,9 @@ void add_policies(CLI::App& app, command_context& context) {
                             {"priority", o.priority},
                             {"apply-to", text_of(o.apply_to)}};
     if (o.is_plan) return show_policy_plan(c, "PUT", policy_path(o), json::serialize(body));
+    const http_order plan{"PUT", policy_path(o) + "?plan", json::serialize(body)};
+    if (const auto may = confirm_loss(c, [&] { return loss_of_policies(c.access, plan); }); !may)
+      return c.fail(may.error());
     return order(c, "PUT", policy_path(o), body, "set policy " + o.name + " in virtual host " + o.vhost);
   });
   set.in_vhost()
@@ -414,16 +438,12 @@ void add_policies(CLI::App& app, command_context& context) {
       .takes("--apply-to", &access_options::apply_to,
              "all, queues, classic_queues, quorum_queues,\nstreams, exchanges")
       .with_plan()
+      .with_yes(context)
       .of_operator();
   set.app->add_option("--priority", set.options->priority, "The matching policy with the highest wins (0)")
       ->option_text("N");
-  policies
-      .add("clear", "Delete a policy",
-           [](const command_context& c, const access_options& o) {
-             if (o.is_plan) return show_policy_plan(c, "DELETE", policy_path(o), "");
-             return order_to_delete(c, policy_path(o),
-                                    "deleted policy " + o.name + " of virtual host " + o.vhost, o.if_exists);
-           })
+  policies.add("clear", "Delete a policy", clear_policy_of)
+      .with_yes(context)
       .if_there()
       .in_vhost()
       .needs("NAME", &access_options::name, "Policy name")
@@ -550,6 +570,7 @@ void add_definitions(CLI::App& app, command_context& context) {
           .takes("FILE", &access_options::file, "Output file (standard output)");
   auto reading =
       definitions.add("import", "Import a definitions file; other objects are kept", read_definitions)
+          .with_yes(context)
           .in_vhost(true)
           .takes("FILE", &access_options::file, "A RabbitMQ or Posthorn export; -: standard input");
   for (auto* const command : {exporting.app, reading.app})

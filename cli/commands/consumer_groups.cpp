@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/commands/stats_table.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/verb.hpp"
 
@@ -97,6 +98,10 @@ exit_code reset_named_group(const command_context& context, const consumer_group
 }
 
 exit_code delete_named_group(const command_context& context, const consumer_group_options& given) {
+  const named_object group{given.vhost.empty() ? "/" : given.vhost, given.name};
+  if (const auto may = confirm_loss(context, [&] { return loss_of_consumer_group(context.access, group); });
+      !may)
+    return context.fail(may.error());
   return order(context, "DELETE", given.path(), std::nullopt, "deleted the consumer group " + given.name);
 }
 
@@ -134,7 +139,8 @@ void add_consumer_groups(CLI::App& app, command_context& context) {
       ->needs(topic)
       ->option_text("N");
   reset->add_flag("--plan", given->is_plan, "Show the new offsets, and change nothing");
-  add("delete", "Delete a group without members, and its offsets", delete_named_group);
+  add_yes_flag(*add("delete", "Delete a group without members, and its offsets", delete_named_group).first,
+               context);
 }
 
 }  // namespace posthorn

@@ -3,6 +3,7 @@
 #include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
 #include "cli/command.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <CLI/CLI.hpp>
@@ -83,6 +84,35 @@ exit_code declare_exchange_of(const command_context& c, const declaration_option
   return order(c, "PUT", path_of("exchanges", o), body, "the exchange " + o.name + " is declared");
 }
 
+exit_code purge_queue_of(const command_context& c, const declaration_options& o) {
+  if (const auto may = confirm_loss(c,
+                                    [&] {
+                                      return loss_of_queue(c.access, {o.vhost, o.name}, queue_erasure::purge);
+                                    });
+      !may)
+    return c.fail(may.error());
+  return order(c, "DELETE", path_of("queues", o) + "/contents", std::nullopt, "purged the queue " + o.name);
+}
+
+exit_code delete_queue_of(const command_context& c, const declaration_options& o) {
+  const auto how = o.if_empty ? queue_erasure::deletion_if_empty : queue_erasure::deletion;
+  if (const auto may = confirm_loss(c, [&] { return loss_of_queue(c.access, {o.vhost, o.name}, how); }); !may)
+    return c.fail(may.error());
+  return order(c, "DELETE", path_of("queues", o) + conditions_of(o), std::nullopt,
+               "deleted the queue " + o.name);
+}
+
+exit_code delete_exchange_of(const command_context& c, const declaration_options& o) {
+  if (const auto may = confirm_loss(c,
+                                    [&] {
+                                      return loss_of_exchange(c.access, {o.vhost, o.name}, o.if_unused);
+                                    });
+      !may)
+    return c.fail(may.error());
+  return order(c, "DELETE", path_of("exchanges", o) + conditions_of(o), std::nullopt,
+               "deleted the exchange " + o.name);
+}
+
 std::string path_between(const declaration_options& o) {
   return "/api/bindings/" + percent_encoded(o.vhost) + "/e/" + percent_encoded(o.exchange) +
          (o.to_exchange ? "/e/" : "/q/") + percent_encoded(o.name);
@@ -123,20 +153,16 @@ void add_queues(CLI::App& app, command_context& context) {
   declared->add_flag("--transient", how->is_transient, "The queue and its messages do not survive a restart");
   declared->add_option("--arguments", how->arguments, "Such as {\"x-max-length\": 1000}")
       ->option_text("JSON");
-  const auto [purged, whose] = queues.add("purge", "Delete all ready messages in a queue",
-                                          [](const command_context& c, const declaration_options& o) {
-                                            return order(c, "DELETE", path_of("queues", o) + "/contents",
-                                                         std::nullopt, "purged the queue " + o.name);
-                                          });
+  const auto [purged, whose] =
+      queues.add("purge", "Erase all ready messages in a queue; asks first", purge_queue_of);
   purged->add_option("NAME", whose->name, "Queue name")->required()->option_text(" ");
-  const auto [deleted, when] = queues.add("delete", "Delete a queue with its messages",
-                                          [](const command_context& c, const declaration_options& o) {
-                                            return order(c, "DELETE", path_of("queues", o) + conditions_of(o),
-                                                         std::nullopt, "deleted the queue " + o.name);
-                                          });
+  add_yes_flag(*purged, context);
+  const auto [deleted, when] =
+      queues.add("delete", "Delete a queue with its messages; asks first", delete_queue_of);
   deleted->add_option("NAME", when->name, "Queue name")->required()->option_text(" ");
   deleted->add_flag("--if-empty", when->if_empty, "Only if it has no ready messages");
   deleted->add_flag("--if-unused", when->if_unused, "Only if it has no consumer");
+  add_yes_flag(*deleted, context);
 }
 
 void add_exchanges(CLI::App& app, command_context& context) {
@@ -155,13 +181,10 @@ void add_exchanges(CLI::App& app, command_context& context) {
   declared->add_option("--arguments", how->arguments, "Such as {\"alternate-exchange\": \"rest\"}")
       ->option_text("JSON");
   const auto [deleted, when] =
-      exchanges.add("delete", "Delete an exchange and its bindings",
-                    [](const command_context& c, const declaration_options& o) {
-                      return order(c, "DELETE", path_of("exchanges", o) + conditions_of(o), std::nullopt,
-                                   "deleted the exchange " + o.name);
-                    });
+      exchanges.add("delete", "Delete an exchange and its bindings", delete_exchange_of);
   deleted->add_option("NAME", when->name, "Exchange name")->required()->option_text(" ");
   deleted->add_flag("--if-unused", when->if_unused, "Only if it has no bindings");
+  add_yes_flag(*deleted, context);
 }
 
 void add_bindings(CLI::App& app, command_context& context) {

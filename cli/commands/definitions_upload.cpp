@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/work_progress.hpp"
 #include "node/private_file.hpp"
 
@@ -18,12 +19,14 @@ namespace {
 
 namespace json = boost::json;
 
+constexpr std::chrono::minutes upload_time_max{10};
+
 // Asks the node how far it is, until the answer to the import is there.
 result<http_answer> upload_with_progress(const command_context& context, http_order upload) {
   const auto id = std::to_string(std::random_device{}());
   upload.path += "&id=" + id;
-  auto answer = std::async(std::launch::async,
-                           [&] { return http_order_ok(context.access, upload, std::chrono::minutes{10}); });
+  auto answer =
+      std::async(std::launch::async, [&] { return http_order_ok(context.access, upload, upload_time_max); });
   std::optional<work_progress> progress;
   while (!context.is_json && !context.is_quiet &&
          answer.wait_for(std::chrono::milliseconds{100}) == std::future_status::timeout) {
@@ -59,8 +62,13 @@ exit_code send_definitions(const command_context& context, const std::string& fi
                            const std::optional<std::string>& vhost, bool lists_each) {
   auto body = whole_input(file);
   if (!body) return context.fail(body.error());
-  const auto path = "/api/definitions" + (vhost ? '/' + percent_encoded(*vhost) : std::string{}) +
-                    (lists_each ? "?report=objects" : "?report=true");
+  const auto where = vhost ? '/' + percent_encoded(*vhost) : std::string{};
+  const auto count = [&] {
+    return loss_of_policies(context.access, {"POST", "/api/definitions-plan" + where, *body},
+                            upload_time_max);
+  };
+  if (const auto may = confirm_loss(context, count); !may) return context.fail(may.error());
+  const auto path = "/api/definitions" + where + (lists_each ? "?report=objects" : "?report=true");
   const auto done = upload_with_progress(context, {"POST", path, std::move(*body)});
   if (!done) return context.fail(done.error());
   if (context.is_json) {

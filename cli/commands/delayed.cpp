@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "cli/command.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 
@@ -86,6 +87,12 @@ exit_code cancel_delayed(const command_context& context, const delayed_options& 
     return number_at(parse_json(answer->body).value, "cancelled");
   };
   if (o.all) {
+    if (const auto may = confirm_loss(context,
+                                      [&] {
+                                        return loss_of_delayed(context.access, {o.vhost, o.exchange});
+                                      });
+        !may)
+      return context.fail(may.error());
     const auto count = cancel(path_of(o));
     return count ? report(context, *count) : context.fail(count.error());
   }
@@ -128,6 +135,7 @@ void add_delayed(CLI::App& app, command_context& context) {
   auto* cancel = add("cancel", "Cancel delayed messages; they are never delivered", cancelled);
   cancel->add_option("ID", cancelled->ids, "Message ids, as shown by `delayed list`")->option_text("...");
   cancel->add_flag("--all", cancelled->all, "Cancel all delayed messages of the exchange");
+  add_yes_flag(*cancel, context);
   cancel->callback([&context, cancelled] {
     context.action = [&context, cancelled] { return cancel_delayed(context, *cancelled); };
   });

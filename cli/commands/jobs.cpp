@@ -4,15 +4,13 @@
 #include "cli/api_request.hpp"
 #include "cli/commands/run_filter_options.hpp"
 #include "cli/message_fields.hpp"
+#include "cli/terminal/confirmation.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/progress_line.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <iostream>
 #include <thread>
 
 namespace posthorn {
@@ -82,19 +80,8 @@ exit_code follow_job(const command_context& c, result<boost::json::value> job) {
 exit_code confirm_job(const command_context& c, const std::string& action, run_filter_options& filter) {
   const auto counted = http_get_json(c.access, "/api/runs/count" + filter.query());
   if (!counted) return c.fail(counted.error());
-  if (::isatty(STDIN_FILENO) == 0) {
-    c.err << "posthorn: " << matches_in_words(*counted) << ": add --yes to " << action
-          << " them without a terminal\n";
-    return exit_code::check_failed;
-  }
-  c.err << matches_in_words(*counted) << ". Do you want to " << action << " all of them? [y/N] "
-        << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  if (answer != "y" && answer != "Y" && answer != "yes") {
-    c.err << "posthorn: no job was created\n";
-    return exit_code::check_failed;
-  }
+  const auto question = matches_in_words(*counted) + ". Do you want to " + action + " all of them?";
+  if (const auto may = confirm_on_terminal(question); !may) return c.fail(may.error());
   auto& before = filter.times.try_emplace("started_before", INT64_MAX).first->second;
   before = std::min(before, static_cast<std::int64_t>(number_at(*counted, "at") + 1));
   return exit_code::ok;

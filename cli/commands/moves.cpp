@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/terminal.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -271,11 +272,14 @@ public:
     }))->required();
     auto& erase = add(group, "erase", "Erase entries permanently", [](const auto& c, const auto& o) {
       if (o.all != o.id.empty()) return c.fail(refused("give the id of one entry, or --all"));
+      if (const auto may = confirm_loss(c, [&] { return loss_of_trash(c.access, o.id); }); !may)
+        return c.fail(may.error());
       return order(c, "DELETE", o.all ? "/api/bin" : "/api/bin/" + percent_encoded(o.id), std::nullopt,
                    o.all ? "the trash is empty" : "entry " + o.id + " is erased");
     });
     add_id(erase);
     erase.add_flag("--all", o_->all, "Erase all entries");
+    add_yes_flag(erase, context_);
   }
 
 private:

@@ -3,6 +3,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
 #include "cli/api_request.hpp"
+#include "cli/erasure.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -41,6 +42,8 @@ exit_code show_policy_plan(const command_context& context, const char* method, c
                    applied_policy_text(part(one, "after")), kept == "{}" ? "-" : kept});
   }
   if (!changes->empty()) context.out << table.to_string();
+  if (const auto lost = loss_in_plan(plan); !lost.empty())
+    context.out << "it would erase " << printable(lost) << '\n';
   context.out << "queues that would change: " << with_thousands(number_at(plan, "queues"))
               << ", exchanges: " << with_thousands(number_at(plan, "exchanges")) << "; nothing was changed\n";
   return exit_code::ok;

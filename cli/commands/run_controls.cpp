@@ -5,12 +5,11 @@
 #include "base/quantity.hpp"
 #include "cli/api_request.hpp"
 #include "cli/message_fields.hpp"
-#include "cli/terminal/password_prompt.hpp"
+#include "cli/terminal/confirmation.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"
 #include "client/open_runs.hpp"
 
-#include <iostream>
 #include <vector>
 
 namespace posthorn {
@@ -106,14 +105,6 @@ void print_plan_of_reset(const command_context& c, const boost::json::value& pla
     out << "the run has ended, so its callers may already have a result\n";
 }
 
-bool user_confirms_reset(const command_context& c, const run_control_options& o) {
-  c.out.flush();
-  c.err << "Reset " << printable(o.name) << " to step " << o.step << "? [y/N] " << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  return answer == "y" || answer == "Y" || answer == "yes";
-}
-
 exit_code reset_one_run(const command_context& c, const run_control_options& o) {
   boost::json::object body;
   body["step"] = o.step;
@@ -123,11 +114,10 @@ exit_code reset_one_run(const command_context& c, const run_control_options& o) 
   if (!o.is_confirmed || (!c.is_json && !c.is_quiet))
     print_plan_of_reset(c, *plan, c.is_json ? c.err : c.out);
   if (o.is_dry_run) return exit_code::ok;
-  if (!o.is_confirmed && !has_somebody_to_ask()) {
-    c.err << "posthorn: the run was not reset: without a terminal, confirm with --yes\n";
-    return exit_code::wrong_usage;
-  }
-  if (!o.is_confirmed && !user_confirms_reset(c, o)) return c.fail(refused("the run was not reset"));
+  c.out.flush();
+  const auto question = "Reset " + printable(o.name) + " to step " + std::to_string(o.step) + '?';
+  if (const auto may = o.is_confirmed ? result<void>{} : confirm_on_terminal(question); !may)
+    return c.fail(may.error());
   body["confirm"] = part(*plan, "token");
   const auto applied = post_to_run(c, o, "/reset", body);
   if (!applied) return c.fail(applied.error());

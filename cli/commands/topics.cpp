@@ -2,6 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "cli/commands/stats_table.hpp"
+#include "cli/erasure.hpp"
 #include "cli/verb.hpp"
 
 #include <charconv>
@@ -20,7 +21,8 @@ struct topic_options {
   std::vector<std::string> config, unset;
   std::string destination, from, type, dead_letter_exchange;
 
-  [[nodiscard]] std::string vhost_in_path() const { return percent_encoded(vhost.empty() ? "/" : vhost); }
+  [[nodiscard]] named_object topic() const { return {vhost.empty() ? "/" : vhost, name}; }
+  [[nodiscard]] std::string vhost_in_path() const { return percent_encoded(topic().vhost); }
   [[nodiscard]] std::string path() const {
     return "/api/topics/" + vhost_in_path() + '/' + percent_encoded(name);
   }
@@ -73,15 +75,22 @@ exit_code print_topic(const command_context& context, const topic_options& given
   return exit_code::ok;
 }
 
+topic_setting_changes changed_settings(const topic_options& given) {
+  topic_setting_changes out;
+  for (const auto& name : given.unset) out[name] = std::nullopt;
+  for (const auto& setting : given.config) {
+    const auto at = setting.find('=');
+    out[setting.substr(0, at)] = setting.substr(at + 1);
+  }
+  return out;
+}
+
 json::object topic_body(const topic_options& given) {
   json::object body, config;
   if (given.partitions != 0) body["partition_count"] = given.partitions;
   if (given.replicas != 0) body["replication_factor"] = given.replicas;
-  for (const auto& name : given.unset) config[name] = nullptr;
-  for (const auto& setting : given.config) {
-    const auto at = setting.find('=');
-    config[setting.substr(0, at)] = json_of_text(setting.substr(at + 1));
-  }
+  for (const auto& [name, value] : changed_settings(given))
+    config[name] = value ? json::value(json_of_text(*value)) : json::value(nullptr);
   if (!config.empty()) body["config"] = std::move(config);
   return body;
 }
@@ -93,13 +102,21 @@ exit_code create_named_topic(const command_context& context, const topic_options
 
 exit_code alter_named_topic(const command_context& context, const topic_options& given) {
   const auto body = topic_body(given);
-  if (!body.empty())
-    return order(context, "PUT", given.path() + "?only=change", body, "changed the topic " + given.name);
-  context.err << "posthorn: give --partitions, --config or --unset\n";
-  return exit_code::wrong_usage;
+  if (body.empty()) {
+    context.err << "posthorn: give --partitions, --config or --unset\n";
+    return exit_code::wrong_usage;
+  }
+  const auto count = [&] {
+    return loss_of_topic_settings(context.access, given.topic(), changed_settings(given));
+  };
+  if (const auto may = confirm_loss(context, count); !may) return context.fail(may.error());
+  return order(context, "PUT", given.path() + "?only=change", body, "changed the topic " + given.name);
 }
 
 exit_code delete_named_topic(const command_context& context, const topic_options& given) {
+  if (const auto may = confirm_loss(context, [&] { return loss_of_topic(context.access, given.topic()); });
+      !may)
+    return context.fail(may.error());
   return order(context, "DELETE", given.path(), std::nullopt, "deleted the topic " + given.name);
 }
 
@@ -179,7 +196,9 @@ void add_topics(CLI::App& app, command_context& context) {
   alter->add_option("--unset", altered->unset, "Restore a setting's default; repeatable")
       ->allow_extra_args(false)
       ->option_text("KEY");
-  add("delete", "Delete a topic and its records permanently", delete_named_topic);
+  add_yes_flag(*alter, context);
+  add_yes_flag(*add("delete", "Delete a topic with its records; asks first", delete_named_topic).first,
+               context);
   const auto [feed, fed] = add("add-feed", "Forward every record to a queue or to actors", add_topic_feed);
   feed->add_option("DESTINATION", fed->destination, "A queue, an actor, or KIND/ for the key's actor")
       ->required()

@@ -206,6 +206,7 @@ constexpr route table[] = {
   {"GET",    "/api/actors/load",                   known_operators,      list_shard_load},
   {"GET",    "/api/actors/activities",             known_operators,      list_activities},
   {"GET",    "/api/actors/search",                 known_operators,      search_actors},
+  {"GET",    "/api/actors/forget",                 any_tag,              count_actors_to_forget},
   {"POST",   "/api/actors/forget",                 any_tag,              forget_actors},
   {"GET",    "/api/actors/shards",                 known_operators,      list_shards,        answered::surveyed},
   {"POST",   "/api/actors/reshard",                administrators,       reshard_actors},
@@ -391,6 +392,8 @@ constexpr route table[] = {
   {"POST",   "/api/definitions",                   administrators,       load_definitions,   body_rule::file},
   {"GET",    "/api/definitions/{vhost}",           vhost_administrators, export_definitions},
   {"POST",   "/api/definitions/{vhost}",           vhost_administrators, load_definitions,   body_rule::file},
+  {"POST",   "/api/definitions-plan",              administrators,       plan_definitions,   body_rule::file, answered::surveyed},
+  {"POST",   "/api/definitions-plan/{vhost}",      vhost_administrators, plan_definitions,   body_rule::file, answered::surveyed},
 
   {"GET",    "/api/connections",                   any_tag,              list_connections,   answered::surveyed},
   {"GET",    "/api/connections/{connection}",      any_tag,              show_connection,    answered::surveyed},

@@ -506,6 +506,11 @@ result<void> carry_out_move_of_actors(const vhost_handle& vhost, const http::mov
 result<void> carry_out_move(const queue_handle& source, const http::move_order& order,
                             move_progress& progress) {
   if (auto allowed = check_move(source, order); !allowed) return allowed;
+  const bool has_no_copy = order.kind == move_kind::empty || order.kind == move_kind::remove;
+  if (has_no_copy && !order.erases && source.vhost.node().disk_low && source.waiting_count() != 0) {
+    return refused("disk space is low, so the trash cannot keep the messages of " + quoted_name(source.name) +
+                   ": erase them permanently with --erase (\"erase\": true)");
+  }
   return running_move{source, order, progress}.run();
 }
 

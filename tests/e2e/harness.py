@@ -253,8 +253,9 @@ class context:
         return self.suite.options.rounds or (self.is_short and short) or default
 
     def posthorn(self, *arguments, timeout=60, environment=None):
-        return subprocess.run([self.suite.posthorn, *arguments], capture_output=True, text=True, timeout=timeout,
-                              env={**os.environ, **(environment or {})}, check=False)
+        """The command has no terminal, so it asks nothing."""
+        return subprocess.run([self.suite.posthorn, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout,
+                              env={**os.environ, **(environment or {})}, start_new_session=True, check=False)
 
     def on_exit(self, action):
         self.cleanups.append(action)

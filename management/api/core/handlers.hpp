@@ -277,6 +277,7 @@ void retry_workflow_run(const call& asked, const responder& answer);
 
 // actor_lifecycle.cpp
 void search_actors(const call& asked, const responder& answer);
+void count_actors_to_forget(const call& asked, const responder& answer);
 void forget_actors(const call& asked, const responder& answer);
 
 // shards.cpp
@@ -298,6 +299,7 @@ void delete_user_limit(const call& asked, const responder& answer);
 
 // definitions.cpp
 response export_definitions(const call& asked);
+response plan_definitions(const call& asked);
 response list_imports(const call& asked);
 void load_definitions(const call& asked, const responder& answer);
 

@@ -13,11 +13,13 @@
 #include "management/api/definitions/definitions_import.hpp"
 #include "management/api/definitions/import_outcomes.hpp"
 #include "management/api/definitions/link_author.hpp"
+#include "management/api/definitions/policy_losses.hpp"
 #include "net/http/query.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -140,6 +142,19 @@ void load_definitions(const call& asked, const responder& answer) {
   };
   import_file(node, asked.request.body, vhost, link_owner_of(asked), on_done,
               asked.imports->begin(wish_in_query(asked, "id")));
+}
+
+response plan_definitions(const call& asked) {
+  const auto file = definitions_of(asked.request.body, vhost_of(asked));
+  if (!file) return error_response(file.error());
+  std::map<std::string, vhost_policies> changed;
+  for (const auto& each : file->policies) {
+    if (const auto entry = asked.access->find_vhost(each.vhost))
+      changed.try_emplace(each.vhost, entry->policies).first->second.of(each.kind).set(each.value);
+  }
+  policy_losses losses;
+  for (const auto& [vhost, after] : changed) losses.add(asked, vhost, after);
+  return json_response(json::object{{"erases", losses.to_json()}});
 }
 
 response list_imports(const call& asked) {

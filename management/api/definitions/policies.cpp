@@ -5,6 +5,7 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/definitions/policy_losses.hpp"
 #include "management/api/definitions/policy_plan.hpp"
 #include "management/views/cluster_view.hpp"
 #include "management/views/json_body.hpp"
@@ -81,6 +82,9 @@ response planned_policy(const call& asked, policy_kind kind, const checked_polic
     return error_response(404, "there is no policy '" + asked["policy"] + "' in this virtual host");
   }
   auto out = plan_of_policies(*within, entry->policies, after);
+  policy_losses losses;
+  losses.add(asked, asked["vhost"], after);
+  out["erases"] = losses.to_json();
   out["warnings"] = next == nullptr ? json::array{} : list_of(next->warnings);
   return json_response(out);
 }
@@ -91,7 +95,11 @@ void set(const call& asked, policy_kind kind, const responder& answer) {
   auto checked = policy_of(kind, asked["policy"], *fields);
   if (checked && if_member(asked.node.cluster) != nullptr) checked = checked_for_cluster(std::move(*checked));
   if (!checked) return answer(error_response(checked.error()));
-  if (parameter_in(asked.request.query, "plan")) return answer(planned_policy(asked, kind, &*checked));
+  if (parameter_in(asked.request.query, "plan")) {
+    return answer_with_counts(asked, answer, [kind, next = std::move(*checked)](const call& again) {
+      return planned_policy(again, kind, &next);
+    });
+  }
   asked.node.administration.change(
       put_policy{kind, asked["vhost"], std::move(checked->value)},
       [answer, warnings = std::move(checked->warnings)](const result<access_answer>& done) {
@@ -102,7 +110,10 @@ void set(const call& asked, policy_kind kind, const responder& answer) {
 }
 
 void remove(const call& asked, policy_kind kind, const responder& answer) {
-  if (parameter_in(asked.request.query, "plan")) return answer(planned_policy(asked, kind, nullptr));
+  if (parameter_in(asked.request.query, "plan")) {
+    return answer_with_counts(asked, answer,
+                              [kind](const call& again) { return planned_policy(again, kind, nullptr); });
+  }
   change(asked, remove_policy{kind, asked["vhost"], asked["policy"]}, answer);
 }
 

@@ -1,6 +1,7 @@
 // Finding durable actors by an index, and forgetting them.
 //
 //   GET  /api/actors/search?kind=booking&index=step&value=charging&after=NAME&count=100
+//   GET  /api/actors/forget?prefix=order/2025   counts the actors that the prefix would forget
 //   POST /api/actors/forget   {"name": "order/7"}, or {"prefix": "order/2025", "after": NAME}; "all_traces": true
 //
 // A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
@@ -15,7 +16,22 @@
 #include "management/api/durable/actors_at_leaders.hpp"
 #include "management/api/durable/control_calls.hpp"
 
+#include <chrono>
+
 namespace posthorn::http {
+namespace {
+
+// Returns a function that says why the user may not forget an actor. It can be called on any thread.
+auto right_to_forget(const call& asked) {
+  return [permissions = vhost_access{asked.permissions("/")},
+          is_administrator = asked.who->may_administer()](const std::string& actor) {
+    if (is_administrator) return std::optional<refusal>{};
+    const auto no = permissions.read_queue(actor);
+    return no ? no : permissions.delete_queue(actor);
+  };
+}
+
+}  // namespace
 
 void search_actors(const call& asked, const responder& answer) {
   const actors_at_leaders actors{asked};
@@ -39,6 +55,36 @@ void search_actors(const call& asked, const responder& answer) {
   });
 }
 
+void count_actors_to_forget(const call& asked, const responder& answer) {
+  const actors_at_leaders actors{asked};
+  if (!actors.exist()) return answer(nothing_here(asked));
+  auto given = given_values::in_query(asked.request);
+  const auto prefix = given.text("prefix").value_or("");
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  if (prefix.find('/') == std::string::npos)
+    return answer(error_response(400, "name a prefix that includes a kind and its '/', such as order/2025"));
+  if (auto no = refusal_of_internal(asked, prefix)) return answer(std::move(*no));
+  const auto check = right_to_forget(asked);
+  if (const auto no = check(prefix)) return answer(error_response(401, no->text));
+  answer_by_errand(asked, answer, [actors, check, prefix](repair_view&) {
+    constexpr std::chrono::seconds counting_time_max{2};
+    const auto until = std::chrono::steady_clock::now() + counting_time_max;
+    actor_selection page{prefix, "", 10'000};
+    for (std::size_t count = 0;;) {
+      const auto names = actors.select(page);
+      if (!names) return failure_at_leaders(names.error());
+      for (const auto& one : *names) {
+        if (check(one)) return error_response(401, "you may not forget all actors with this prefix");
+      }
+      count += names->size();
+      const bool is_complete = names->size() < page.count_max;
+      if (is_complete || std::chrono::steady_clock::now() >= until)
+        return json_response(boost::json::object{{"count", count}, {"complete", is_complete}});
+      page.after = names->back();
+    }
+  });
+}
+
 void forget_actors(const call& asked, const responder& answer) {
   const actors_at_leaders actors{asked};
   if (!actors.exist()) return answer(nothing_here(asked));
@@ -54,12 +100,7 @@ void forget_actors(const call& asked, const responder& answer) {
                                       R"({"name": "order/7"} or {"prefix": "order/2025"})"));
   }
   if (auto no = refusal_of_internal(asked, name ? *name : *prefix)) return answer(std::move(*no));
-  const auto check = [permissions = vhost_access{asked.permissions("/")},
-                      is_administrator = asked.who->may_administer()](const std::string& actor) {
-    if (is_administrator) return std::optional<refusal>{};
-    const auto no = permissions.read_queue(actor);
-    return no ? no : permissions.delete_queue(actor);
-  };
+  const auto check = right_to_forget(asked);
   if (const auto no = check(name ? *name : *prefix)) return answer(error_response(401, no->text));
   if (all_traces != nullptr && all_traces->get_bool()) {
     boost::json::object arguments{{name ? "name" : "prefix", name ? *name : *prefix}, {"allTraces", true}};

@@ -18,7 +18,7 @@ TEST_CASE("orders of rabbitmqctl are said in our own words", "[command_line]") {
   CHECK(in_own_words({"--url", "add_user", "-q", "-n", "rabbit@a", "add_user", "anna", "secret"}) ==
         words{"-n", "rabbit@a", "--url", "add_user", "-q", "users", "add", "anna", "secret"});
   CHECK(in_own_words({"set_operator_policy", "--priority", "1", "cap", ".*", "{}"}) ==
-        words{"policies", "set", "--operator", "--priority", "1", "cap", ".*", "{}"});
+        words{"policies", "set", "--operator", "--yes", "--priority", "1", "cap", ".*", "{}"});
   CHECK(in_own_words({"close_all_user_connections", "anna", "maintenance"}) ==
         words{"connections", "close", "--user", "anna", "maintenance"});
 }
@@ -64,7 +64,7 @@ TEST_CASE("a verb that acts on one node hears which is meant", "[command_line]")
 
 TEST_CASE("a command's options may stand before it", "[command_line]") {
   CHECK(in_own_words({"-p", "shop", "delete_queue", "orders"}) ==
-        words{"queues", "delete", "orders", "--vhost", "shop"});
+        words{"queues", "delete", "--yes", "orders", "--vhost", "shop"});
   CHECK(in_own_words({"--password", "-l", "--formatter=json", "cluster_status"}) ==
         words{"--password", "-l", "status", "--of-cluster", "--formatter=json"});
 }

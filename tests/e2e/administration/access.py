@@ -51,7 +51,7 @@ def test_what_was_answered_survives_kill_9(t):
     node.kill()
     node.start()
     check_laid_down(node)
-    order(t, node, "vhosts", "delete", "team")
+    order(t, node, "vhosts", "delete", "team", "--yes")
     node.kill()
     node.start()
     with closes(530, "NOT_ALLOWED - vhost team not found", "connection"):
@@ -72,7 +72,7 @@ def test_a_deletion_that_a_crash_cut_off_goes_on(t):
             channel.queue(f"q{number}", durable=True)
     killer = threading.Timer(0.02, node.kill)
     killer.start()
-    t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "vhosts", "delete", "team")
+    t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "vhosts", "delete", "team", "--yes")
     killer.join()
     node.start()
 
@@ -135,7 +135,7 @@ def test_only_administrators_administrate(t):
         require("there is no user 'nobody'" in said, said)
     require("nobody" not in order(t, node, "users", "list"), "a user that is not there is not made")
     order(t, node, "permissions", "set", "bob", "(", ".*", ".*", code=1)
-    order(t, node, "vhosts", "delete", "/", code=1)
+    order(t, node, "vhosts", "delete", "/", "--yes", code=1)
 
 
 def test_a_deleted_user_goes(t):

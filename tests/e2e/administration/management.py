@@ -124,7 +124,7 @@ def test_the_command_line_declares_and_deletes(t):
         channel.publish("events", "a b.c", b"1", delivery_mode=2)
         channel.confirm()
     run("queues", "delete", "orders", "--if-empty", code=1)
-    run("queues", "purge", "orders")
+    run("queues", "purge", "orders", "--yes")
     require("a b.#" in run("bindings", "list") and "topic" in run("exchanges", "list"), "they are listed")
     run("exchanges", "delete", "events", "--if-unused", code=1)
     run("bindings", "delete", "events", "orders", "other", code=1)

@@ -276,7 +276,7 @@ def test_the_command_line_does_all_of_it(t):
     posthorn("messages park work")
     posthorn("messages send-back parked")
     equal(b.drain("work"), ['{"n": 1.50, "odd": 0,"city":"Bonn"}'])
-    posthorn("bin erase --all")
+    posthorn("bin erase --all --yes")
     for words in ("messages empty dead", "messages move dead --to work", "bin put dead"):
         undo, entry = re.search(r"posthorn (bin undo (\d+))", posthorn(words)).groups()
         require(entry in posthorn("bin list") and entry in posthorn("moves list"), "both lists have it")

@@ -180,7 +180,7 @@ class posthorn:
         self.run("vhosts", "add", name, *more)
 
     def delete_vhost(self, name):
-        self.run("vhosts", "delete", name)
+        self.run("vhosts", "delete", name, "--yes")
 
     def add_user(self, name, password, tags=()):
         more = ["--tags", ",".join(tags)] if tags else []
@@ -200,16 +200,16 @@ class posthorn:
 
     def set_policy(self, vhost, name, pattern, definition, apply_to="queues", priority=0, more=()):
         self.run("policies", "set", "--vhost", vhost, name, pattern, json.dumps(definition), "--apply-to", apply_to,
-                 "--priority", str(priority), *more)
+                 "--priority", str(priority), "--yes", *more)
 
     def set_operator_policy(self, vhost, name, pattern, definition, apply_to="queues", priority=0):
         self.set_policy(vhost, name, pattern, definition, apply_to, priority, ("--operator",))
 
     def clear_policy(self, vhost, name):
-        self.run("policies", "clear", "--vhost", vhost, name)
+        self.run("policies", "clear", "--vhost", vhost, name, "--yes")
 
     def clear_operator_policy(self, vhost, name):
-        self.run("policies", "clear", "--vhost", vhost, name, "--operator")
+        self.run("policies", "clear", "--vhost", vhost, name, "--operator", "--yes")
 
     def set_vhost_limit(self, vhost, limit, value):
         self.run("limits", "set", "--vhost", vhost, limit, str(value))

@@ -263,7 +263,8 @@ def test_the_command_line(t):
                             ("--to-offset 0 --topic orders --partition 0", [0, 20, 30])):
         run("consumer-groups reset-offsets billing " + flags, "NEW OFFSET")
         equal(offsets(s), expected, flags)
-    run("consumer-groups delete billing")
+    run("consumer-groups delete billing", "Erase 3 committed offsets of the consumer group 'billing' for good?", 1)
+    run("consumer-groups delete billing --yes")
     run("consumer-groups list", "there are no consumer groups")
     run("transactions list", "there are no unfinished transactions")
     run("transactions show ", "must not be empty", 2)

@@ -173,7 +173,7 @@ def test_list_and_cancel(t):
         node.kill()
     node.start()
     equal([each["message_id"] for each in waiting(t, node, exchange)], ["m1", "m3", "m4"], "what was cancelled stays so")
-    done = admin(t, node, "delayed", "cancel", exchange, "--all")
+    done = admin(t, node, "delayed", "cancel", exchange, "--all", "--yes")
     equal((done.returncode, done.stdout), (0, "3 messages were cancelled\n"), done.stderr)
     node.kill()
     node.start()

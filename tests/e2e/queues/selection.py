@@ -149,7 +149,7 @@ def test_selecting_bindings_and_scheduled_messages_survive_a_kill(t):
     user.send("amq.topic", "a.b", 8)
     user.send("amq.topic", "a.b", 9)
     user.expect(numbers, [1, 5, 6, 9])
-    done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "delayed", "cancel", "posthorn.scheduled", "--all")
+    done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "delayed", "cancel", "posthorn.scheduled", "--all", "--yes")
     equal(done.stdout, "1 message was cancelled\n", done.stderr)
 
 

@@ -114,7 +114,7 @@ def read_all(node, queue):
 
 def keep_short(t, node):
     """Ten minutes of it would take 60 GB of disk: the oldest messages give way."""
-    made = t.posthorn("policies", "set", "short", "^posthorn-bench", '{"max-length": 1000}', "--apply-to", "queues", "--url",
+    made = t.posthorn("policies", "set", "short", "^posthorn-bench", '{"max-length": 1000}', "--apply-to", "queues", "--yes", "--url",
                       f"http://127.0.0.1:{node.http_port}")
     equal(made.returncode, 0, made.stderr)
 

@@ -16,7 +16,7 @@ def test_any_member_erases_and_a_failover_brings_nothing_back(t: Any) -> None:
     start_tree(mq2, "t1")
     check_erasure(t, mq2, mq1)
     mq1.kill()
-    poll("the erasure succeeds", lambda: mq3.posthorn("actors", "forget", "tree/", "--prefix", "--all-traces").returncode == 0, WITHIN, 0.5)
+    poll("the erasure succeeds", lambda: mq3.posthorn("actors", "forget", "tree/", "--prefix", "--all-traces", "--yes").returncode == 0, WITHIN, 0.5)
     mq1.start()
     group.wait_formed()
     poll("no run is listed", lambda: not names(mq3, "tree", "branch", "leaf"), WITHIN)

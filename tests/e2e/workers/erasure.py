@@ -46,7 +46,7 @@ def shop(t: Any) -> tuple[Any, Any]:
 
 
 def erase(node: Any, *words: str) -> dict[str, int]:
-    done = node.posthorn("--json", "actors", "forget", *words, "--all-traces")
+    done = node.posthorn("--json", "actors", "forget", *words, "--all-traces", "--yes")
     equal(done.returncode, 0, done.stderr)
     return dict(json.loads(done.stdout))
 

@@ -56,7 +56,7 @@ def test_forgotten_runs_leave_their_limits_without_a_worker(t: Any) -> None:
     wait_for_limit(node, "charge", 0, 3)
     wait_for_limit(node, "mail", 0, 1)
     running.terminate()
-    command(t, node, "actors", "forget", "junk/a", "--prefix")
+    command(t, node, "actors", "forget", "junk/a", "--prefix", "--yes")
     wait_for_limit(node, "charge", 0, 1)
     wait_for_limit(node, "mail", 0, 0)
     running.start()
@@ -88,7 +88,7 @@ def test_parents_callers_children_and_schedules_learn_of_it(t: Any) -> None:
     node.api("PUT", "schedules/rare", {"cron": DISTANT_CRON, "workflow": "junk", "input": {}}, 201)
     wait_for_run(node, node.api("POST", "schedules/rare/run", {})["to"], "running", "sleep")
 
-    command(t, node, "actors", "forget", "junk/", "--prefix")
+    command(t, node, "actors", "forget", "junk/", "--prefix", "--yes")
     for name in ("middle", "stopped"):
         contains(wait_for_run(node, "parent/" + name, "failed")["failure"], f"the run 'junk/{name}' was forgotten")
     wait_for_run(node, "leaf/middle", "cancelled")
@@ -110,7 +110,7 @@ def test_the_calls_of_a_forgotten_queue_leave_their_limit_and_fail(t: Any) -> No
         for _ in range(1100):
             channel.publish("", "mail/0", "{}", type="call", content_type="application/json", delivery_mode=2)
         wait_for_limit(node, "mail", 0, 1101)
-    command(t, node, "actors", "forget", "mail/", "--prefix")
+    command(t, node, "actors", "forget", "mail/", "--prefix", "--yes")
     wait_for_limit(node, "mail", 0, 0)
     contains(wait_for_run(node, "junk/1", "failed")["failure"], "'mail/0' was forgotten")
     poll("the queue is forgotten", lambda: 'posthorn_actors_forgotten_total{kind="mail"} 1' in node.http_get("/metrics")[1], WITHIN)
@@ -122,7 +122,7 @@ def test_a_forgotten_queue_returns_the_permits_of_amqp_workers(t: Any) -> None:
     for waiting, name in enumerate("ab"):
         start(node, name, "till", limit="bank")
         wait_for_limit(node, "bank", 1, waiting)
-    command(t, node, "actors", "forget", "till/", "--prefix")
+    command(t, node, "actors", "forget", "till/", "--prefix", "--yes")
     wait_for_limit(node, "bank", 0, 0)
     for name in "ab":
         fails_with(node, name, "was forgotten")

@@ -89,7 +89,7 @@ def test_the_command_line_starts_updates_and_resets_a_run(t):
 
     def reset(stdin):
         return subprocess.run([t.suite.posthorn, "--url", f"http://127.0.0.1:{node.http_port}", "workflows", "reset", "cart/1", "--step", "1"],
-                              stdin=stdin, capture_output=True, timeout=60, check=False).returncode
+                              stdin=stdin, capture_output=True, timeout=60, start_new_session=True, check=False).returncode
 
     equal([workflows("start", "cart/1", '{"sum": 1}') for _ in range(2)], ["cart/1 has started", "cart/1 exists already"])
     contains(workflows("start", "cart/1", code=1), "another input")
@@ -106,7 +106,7 @@ def test_the_command_line_starts_updates_and_resets_a_run(t):
     keyboard, terminal = pty.openpty()
     t.on_exit(lambda: (os.close(keyboard), os.close(terminal)))
     os.write(keyboard, b"\ny\n")
-    equal((reset(subprocess.DEVNULL), reset(terminal), manage(node, "cart/1").body["resets"]), (2, 1, 0))
+    equal((reset(subprocess.DEVNULL), reset(terminal), manage(node, "cart/1").body["resets"]), (1, 1, 0))
     equal(reset(terminal), 0)
     equal(workflows("update", "cart/1", "add", '{"cents": 1}'), "8")
     contains(workflows("reset", "cart/1", "--step", "2", "--yes"), "no effect will be repeated")

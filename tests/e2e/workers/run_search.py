@@ -66,7 +66,7 @@ def test_the_command_line_finds_runs_and_asks_before_a_job(t):
     of_anna = ["order", "--where", "customer=anna"]
     contains(command(t, node, "workflows", "search", *of_anna, "--started-from", "1h"), "order/a running", "customer=anna notes=0")
     equal(json.loads(command(t, node, "workflows", "search", *of_anna, "--state", "running", "--json"))["examined"], 3)
-    contains(command(t, node, "jobs", "cancel", *of_anna, code=1), "2 runs match: add --yes")
+    contains(command(t, node, "jobs", "cancel", *of_anna, code=1), "2 runs match.", "add --yes")
     equal(answered(t, node, b"\n", "jobs", "cancel", *of_anna), (1, "2 runs match. Do you want to cancel all of them?"))
     equal(request(node.http_port, "/api/jobs")[1]["jobs"], [])
     equal(answered(t, node, b"y\n", "jobs", "cancel", *of_anna, "--reason", "fraud")[0], 0)

@@ -65,6 +65,8 @@ def test_actors_take_and_return_json(t):
         contains(command(t, node, "actors", verb, "stock/a"), '{"count":5}')
     equal(command(t, node, "actors", "search", "stock", "count", "5"), "stock/a")
     contains(command(t, node, "actors", "kinds"), "add {count: Int64, size: Text, parts: List}", "refuse {...}", "order is a workflow")
+    contains(command(t, node, "actors", "forget", "stock/", "--prefix", code=1), "Erase 1 actor with the prefix 'stock/' for good?", "add --yes")
+    equal(command(t, node, "actors", "forget", "stock/b", "--prefix"), "0 actors are forgotten")
     command(t, node, "actors", "forget", "stock/a")
     equal(request(node.http_port, "/actors/stock/a/add", {"count": 1}), (200, 1))
 

@@ -76,7 +76,7 @@ def test_exchanges_outlive_the_disk_of_their_leader(t):
     equal(send_once(channel, range(22, -1, -1)), list(range(22, -1, -1)))
     equal(take(channel, "orders", 3), [22, 21, 20])
     poll("the copy has the delayed message", lambda: delayed_count(one) == 1, WITHIN)
-    equal(one.posthorn("delayed", "cancel", "later", "--all").stdout, "1 message was cancelled\n")
+    equal(one.posthorn("delayed", "cancel", "later", "--all", "--yes").stdout, "1 message was cancelled\n")
     for name in ("once", "later"):
         channel.call("exchange.delete", exchange=name)
     equal(got(channel, "orders"), [])

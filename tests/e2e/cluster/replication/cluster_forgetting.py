@@ -40,7 +40,7 @@ def test_forgotten_actors_leave_an_empty_store_whose_space_is_used_again(t):
         if first == count:
             write_notes(t, node, range(first, first + count), lambda _: 0)
         else:
-            done = node.posthorn("--json", "actors", "forget", "note/", "--prefix", timeout=20 * WITHIN)
+            done = node.posthorn("--json", "actors", "forget", "note/", "--prefix", "--yes", timeout=20 * WITHIN)
             equal(json.loads(done.stdout), {"forgotten": count}, done.stderr)
         wait_for("all are forgotten", lambda: (metric(node, "actors_forgotten_total"), node.api("GET", "actors/kinds")[0]["awake"]),
                  lambda now: now == (count, 0))
