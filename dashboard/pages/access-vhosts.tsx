@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { address, setQuery } from '../app/router';
 import { useWhole } from '../live/lists';
+import { usePath } from '../live/polled';
 import { filterOf } from '../parts/filter';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Empty } from '../parts/states';
@@ -138,6 +139,9 @@ export function EditVhost({ vhost }: { vhost?: VhostRow }) {
 }
 
 function DeleteVhost({ name }: { name: string }) {
+  const queues = usePath<{ messages: number | null }[]>(`${apiPath('queues', name)}?columns=messages`, 5000).answer
+    .value.value;
+  const messages = queues?.reduce((sum, one) => sum + (one.messages ?? 0), 0);
   return (
     <Sheet
       title={`Delete the virtual host ${shortened(name)}`}
@@ -150,6 +154,11 @@ function DeleteVhost({ name }: { name: string }) {
       }}
     >
       <p>Its queues, messages, exchanges and policies are deleted, and its connections are closed.</p>
+      {messages !== undefined && (
+        <p>
+          Its queues have <b>{counted(messages, 'message')}</b>.
+        </p>
+      )}
     </Sheet>
   );
 }

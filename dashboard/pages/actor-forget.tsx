@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { ask } from '../app/api';
 import { setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
+import { usePath } from '../live/polled';
 import { Sheet } from '../parts/sheet';
 import { counted, shortened } from '../parts/words';
 import { Flag } from './state-parts';
@@ -18,6 +19,8 @@ export const mayForget = (name: string): boolean =>
 
 export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefix?: boolean }) {
   const [done, setDone] = useState(0);
+  const query = `/api/actors/forget?${new URLSearchParams({ prefix: name })}`;
+  const found = usePath<{ count: number; complete: boolean }>(isPrefix ? query : null, 10_000).answer.value.value;
   const run = async (fields: FormData): Promise<string> => {
     const traces = fields.has('all_traces') && { all_traces: true };
     let total = 0;
@@ -42,6 +45,11 @@ export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefi
       typed={name}
       run={run}
     >
+      {found && (
+        <p>
+          <b>{`This erases ${found.complete ? '' : 'at least '}${counted(found.count, 'actor')}.`}</b>
+        </p>
+      )}
       <p>
         State, reminders, events, maps and index values are erased. Later messages go to a fresh actor of the same name.
         So do waiting ones, unless you erase them.

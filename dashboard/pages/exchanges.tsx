@@ -452,13 +452,22 @@ function NewExchange({ vhost }: { vhost: string }) {
   );
 }
 
+const delayedMax = 500;
+
 function Delete({ exchange }: { exchange: Exchange }) {
   const isTopic = exchange.type === 'x-partitioned';
+  const { vhost, name } = exchange;
+  const topic = usePath<{ records: number }>(isTopic ? apiPath('topics', vhost, name) : null).answer.value.value;
+  const delays = exchange.type === 'x-delayed-message';
+  const delayed = usePath<unknown[]>(delays ? `${apiPath('delayed', vhost, name)}?limit=${delayedMax}` : null).answer
+    .value.value;
+  // Delayed messages count as present until the list shows that there are none.
+  const erases = isTopic || (delays && delayed?.length !== 0);
   return (
     <Sheet
       title={`Delete ${titleOf(exchange)}`}
       verb={isTopic ? 'Delete the topic' : `Delete it with ${counted(exchange.binding_count, 'binding')}`}
-      {...(isTopic && { typed: exchange.name })}
+      {...(erases && { typed: name })}
       isDangerous
       run={async () => {
         await ask('DELETE', apiPath('exchanges', exchange.vhost, exchange.name));
@@ -470,6 +479,17 @@ function Delete({ exchange }: { exchange: Exchange }) {
         Its incoming rate is {rate(exchange.message_stats.publish_in_details.rate)}/s now. Publishing to it afterwards
         is an error. {isTopic ? 'All records and committed offsets are deleted.' : 'Queues and their messages stay.'}
       </p>
+      {topic && (
+        <p>
+          This erases <b>{counted(topic.records, 'record')}</b>.
+        </p>
+      )}
+      {delayed && delayed.length > 0 && (
+        <p>
+          This erases {delayed.length === delayedMax && 'at least '}
+          <b>{counted(delayed.length, 'delayed message')}</b>.
+        </p>
+      )}
     </Sheet>
   );
 }

@@ -15,7 +15,7 @@ import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { useVhostColumn, useVhosts } from '../parts/vhost';
 import { count, counted, printable, shortened } from '../parts/words';
-import { changedBy, type PolicyPlan, Preview, rulesOf } from './policy-plan';
+import { careFor, changedBy, type Erased, Erasure, type PolicyPlan, Preview, rulesOf } from './policy-plan';
 
 interface Policy {
   matches: number;
@@ -180,7 +180,8 @@ function Edit({ policy }: { policy?: Row }) {
       title={policy ? `Policy ${shortened(policy.name)}` : 'New policy'}
       verb="Save"
       isWide
-      isReady={name !== ''}
+      isReady={name !== '' && !plan.isOld}
+      {...careFor(plan.value?.erases, name)}
       run={async () => {
         await ask('PUT', path(name), body());
         return `${shortened(name)} applies${plan.value && !plan.isOld ? `: ${changedBy(plan.value)} changed` : ''}`;
@@ -271,6 +272,8 @@ function Delete({ policy }: { policy: Row }) {
       verb="Delete it"
       isWide
       isDangerous
+      isReady={!plan.isOld}
+      {...careFor(plan.value?.erases, policy.name)}
       run={async () => {
         await ask('DELETE', path);
         return `${shortened(policy.name)} no longer applies`;
@@ -297,6 +300,10 @@ function Import() {
     file && (async () => parsed(await file.text(), file.name)),
     `${file?.name} ${file?.lastModified}`,
   );
+  const plan = usePlan<{ erases: Erased }>(
+    read.value && !read.isOld ? signal => ask('POST', '/api/definitions-plan', read.value, { signal }) : null,
+    `${file?.name} ${file?.lastModified} ${read.isOld}`,
+  );
   const lists = Object.entries(read.value ?? {}).flatMap(([what, all]) =>
     Array.isArray(all) && all.length > 0 ? [{ what, size: all.length }] : [],
   );
@@ -321,7 +328,8 @@ function Import() {
       title="Import definitions"
       verb={total ? `Import ${counted(total, 'definition')}` : 'Import'}
       isDangerous
-      isReady={total > 0 && !read.isOld}
+      isReady={total > 0 && !read.isOld && !plan.isOld}
+      {...careFor(plan.value?.erases, 'erase')}
       run={async () => {
         const answer = await ask<Report>('POST', '/api/definitions?report=true', read.value);
         setReport({ left_out: answer.left_out ?? [], warnings: answer.warnings ?? [] });
@@ -346,6 +354,7 @@ function Import() {
             (printable(lists.map(one => `${one.what.replace('_', ' ')}: ${count(one.size)}`).join(', ')) ||
               'This file defines nothing.'))}
       </p>
+      <Erasure of={plan.value?.erases} />
     </Sheet>
   );
 }

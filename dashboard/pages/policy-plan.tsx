@@ -9,7 +9,15 @@ interface Applied {
   definition: Record<string, unknown>;
 }
 
+/** What lower limits would erase from the queues. */
+export interface Erased {
+  messages: number;
+  queues: number;
+  uncounted_queues: number;
+}
+
 export interface PolicyPlan {
+  erases: Erased;
   queues: number;
   exchanges: number;
   changes: { kind: string; name: string; before: Applied; after: Applied; kept: Record<string, unknown> }[];
@@ -25,6 +33,23 @@ export const rulesOf = (definition: Record<string, unknown>): string =>
 
 export const changedBy = ({ queues, exchanges }: PolicyPlan): string =>
   counted(queues, 'queue') + (exchanges ? ` and ${counted(exchanges, 'exchange')}` : '');
+
+/** These properties make a sheet ask for a typed word if messages would be erased. */
+export const careFor = (erased: Erased | undefined, typed: string) =>
+  erased?.queues ? { isDangerous: true, typed } : {};
+
+export function Erasure({ of }: { of: Erased | undefined }) {
+  if (!of?.queues) return null;
+  const parts = [
+    of.messages > 0 && `up to ${counted(of.messages, 'message')}`,
+    of.uncounted_queues > 0 && 'uncounted messages',
+  ];
+  return (
+    <p class="fault">
+      This erases {parts.filter(Boolean).join(' and ')} of {counted(of.queues, 'queue')}.
+    </p>
+  );
+}
 
 function Rules({ of }: { of: Applied }) {
   const names = [of.policy, of.operator_policy].filter(Boolean).join(' + ');
@@ -50,6 +75,7 @@ export function Preview({ of: { value: plan, fault, isOld } }: { of: Planned<Pol
             <span class="muted">A preview of the changes appears here.</span>
           ))}
       </p>
+      <Erasure of={plan?.erases} />
       {plan?.warnings.map(one => (
         <p key={one} class="hint">
           {printable(one)}

@@ -51,6 +51,22 @@ test('[13] the preview of a policy names exactly the queues that change when it 
   await check('Delete it', ['mail', 'orders.eu']);
 });
 
+longTest('a policy that would erase messages states their count, and needs its name typed', async () => {
+  await node.declare('backlog');
+  const message = { routing_key: 'backlog', properties: {}, payload: 'x', payload_encoding: 'string' };
+  for (let sent = 0; sent < 3; sent++) await node.ask('POST', 'exchanges/%2F/amq.default/publish', message);
+  const { page } = await look(node, '/policies?do=new');
+  await page.getByLabel('Name', { exact: true }).fill('short');
+  await page.getByLabel('For names that match').fill('^backlog$');
+  await page.getByLabel('Definition').fill('{"max-length": 1}');
+  await page.getByText('This erases up to 2 messages of 1 queue.').waitFor();
+  const save = page.getByRole('button', { name: 'Save' });
+  assert.ok(await save.isDisabled());
+  await page.getByLabel('To confirm, type').fill('short');
+  await save.click();
+  await until(async () => (await node.ask<{ messages: number }>('GET', 'queues/%2F/backlog')).messages === 1);
+});
+
 longTest('Access says whether a user may write to a name, by which pattern, and sets its limits', async () => {
   await node.ask('PUT', 'users/anna', { password: 'anna', tags: [] });
   await node.ask('PUT', 'permissions/%2F/anna', { configure: '', write: '^orders', read: '.*' });
