@@ -77,7 +77,7 @@ private:
   std::optional<record_salvage> records_;
   sequence_set offsets_;  // those of its records that are committed
   sequence used_{};
-  std::uint64_t count_ = 0;                 // messages read from it so far
+  std::uint64_t count_ = 0;  // messages read from it so far
   std::set<mailbox_id> with_messages_;
   // The last slice that was read is in one of these two.
   std::string change_;

@@ -71,6 +71,7 @@ export function tell(problem: Problem): ToldProblem {
   const groups = counted(problem.count ?? 1, 'Raft group');
   if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
   if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
+  if (problem.code === 'one_replica') return { ...inCluster, title: `Only one replica in ${groups}` };
   if (problem.code === 'stalled') return { ...inCluster, title: 'Replicated work stands still' };
   if (problem.code === 'unreplicated') return { ...inCluster, title: 'Durable queues wait for their copies' };
   if (problem.code === 'link_relayed') return { ...inCluster, title: 'A link between two nodes is cut' };

@@ -1,3 +1,5 @@
+#include "cluster/groups/follower_sync.hpp"
+#include "cluster/groups/group_peers.hpp"
 #include "tests/cluster/simulated_groups.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -295,6 +297,97 @@ TEST_CASE("a group that adopts grows by copies, and only onto nodes that keep qu
   CHECK(at.calms(3));
   CHECK(at.calm_voters() == places{0, 1, 3});
   CHECK(at.hosts[3].disk.groups[at.first].values.contains("old"));
+}
+
+TEST_CASE("founders that are still awaited count as intended replicas", "[groups]") {
+  const auto size = GENERATE(0U, 5U);
+  group_world at{1, 0};
+  at.settings().founder_count = 5;
+  at.join();
+  at.join();
+  at.found({0}, size);
+  at.load_interval = ms{5};
+  at.run_for(stall_time + ms{1000});
+  CHECK(at.confirmed_count == 0);
+  CHECK(at[0].groups->figures().at(0).obstacle.find("5 intended replicas") != std::string::npos);
+  at.join();
+  REQUIRE(at.calms(3));
+  CHECK(at.confirmed_count > 0);
+  CHECK(at[0].groups->figures().at(0).obstacle.empty());
+
+  // Two of these three voters are Raft's majority, and not that of five.
+  at.kill(2);
+  const auto before = at.confirmed_count;
+  REQUIRE(at.submit(0, 100));
+  at.run_for(ms{2000});
+  CHECK(at.confirmed_count == before);
+  at.join();
+  at.run_for(ms{2000});
+  CHECK(at.confirmed_count == before + 1);
+}
+
+TEST_CASE("a group with one voter confirms nothing until a second has its copy, unless that is large",
+          "[groups]") {
+  const bool is_large = GENERATE(false, true);
+  group_world at{1, 0};
+  if (is_large) at.settings().awaited_copy_size_max = 1;
+  while (at.hosts.size() < 3) at.join();
+  at.kill(2);
+  auto& content = at.hosts[0].disk.groups[at.first].values;
+  for (int key = 100; key < 200; ++key) content[std::to_string(key)] = std::to_string(key) + "=message";
+  at.histories[at.first].adopted = content;
+  at.hosts[1].disk.delay = ms{40};
+  at.found({0}, 3, true);
+  at[0].store.adopt(at.first, {}, [] {});
+  at.load_interval = ms{5};
+  REQUIRE(at.run_until(ms{60'000}, [&at] { return at.confirmed_count > 0; }));
+  CHECK((at.hosts[1].disk.copy_count == 0) == is_large);
+  CHECK(at.calms(2));
+  at.start(2);
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("a replica that returns is behind until it has what it missed", "[groups]") {
+  busy_group at{GENERATE(range(0U, 5U))};
+  const auto replica_at = [&at](std::size_t place) {
+    return at[place].groups->figures().at(0).replicas.at(2);
+  };
+  REQUIRE(!replica_at(0).is_behind);
+  at.kill(2);
+  at.run_for(ms{GENERATE(80, 1000)});
+  const auto missed = at[0].groups->figures().at(0).committed;
+  REQUIRE((replica_at(0).is_behind && replica_at(1).is_behind));
+  at.hosts[2].disk.delay = ms{20};
+  at.hosts[2].sync_time_max = 10;
+  at.start(2);
+  REQUIRE(at.run_until(ms{20'000}, [&] { return !replica_at(0).is_behind || !replica_at(1).is_behind; }));
+  CHECK(at[0].groups->figures().at(0).committed - replica_at(0).lag >= missed);
+}
+
+TEST_CASE("a new leader does not miss the followers that have yet to reply", "[groups]") {
+  busy_group at;
+  at.hosts[2].send_delay = ms{100};
+  at[0].groups->hand_over(at.first, node_number{1}, at.asker());
+  REQUIRE(at.run_until(ms{2000}, [&at] { return at[1].groups->leader_of(at.first) == node_number{1}; }));
+  for (const auto end = at.now + ms{500}; at.now < end; at.run_for(ms{5})) {
+    const auto group = at[1].groups->figures().at(0);
+    if (group.lease_time == ms{0}) continue;
+    for (const auto& one : group.replicas) REQUIRE((one.answers && !one.is_behind));
+  }
+}
+
+TEST_CASE("a follower is in sync while it reaches each commit index soon", "[groups]") {
+  follower_sync sync;
+  sync.on_progress(10, 100, ms{0}, {});
+  CHECK(!sync.is_in_sync());
+  sync.on_progress(100, 900, ms{8000}, {});
+  CHECK(!sync.is_in_sync());
+  sync.on_progress(900, 950, ms{8500}, {});
+  CHECK(sync.is_in_sync());
+  sync.on_progress(901, 2000, ms{8500} + follower_sync::lag_max, {});
+  CHECK(sync.is_in_sync());
+  sync.on_progress(902, 2100, ms{8600} + follower_sync::lag_max, {});
+  CHECK(!sync.is_in_sync());
 }
 
 TEST_CASE("every disk may be wiped in turn, and a forgotten node is replaced", "[groups]") {

@@ -113,6 +113,8 @@ public:
     run_for(ms{1});
   }
 
+  // A node reads these when it starts.
+  group_settings& settings() noexcept { return settings_; }
   process& operator[](std::size_t place) { return *hosts.at(place).running; }
   void at(ms delay, task work) { events_.emplace(now + delay, std::move(work)); }
 

@@ -5,7 +5,7 @@ import os
 from cluster_backup import backup_command, found_with, wait_replicated
 from cluster_groups import shown
 from cluster_harness import cluster
-from cluster_recover import recoveries, wait_all_reported, wait_in_step, wait_online, wait_standing
+from cluster_recover import contents, names, recoveries, wait_all_reported, wait_in_step, wait_online, wait_standing
 from disk import mount
 from harness import equal, poll, require
 from kafka_raw import DEADLINE
@@ -92,10 +92,41 @@ def test_a_topic_is_recovered_from_one_replica(t):
     equal({s.committed(group, "orders") for group in groups}, {7})
     s.cluster.start()
     wait_all_reported(survivor)
+    require("orders-0.recovered" not in names(survivor), "records that the survivor had are kept again")
     poll("the old files are removed", lambda: len({each.parent for each in segment_files(survivor.data_dir)}) == 1, DEADLINE)
     log.produce(SIZES).check()
     survivor.terminate()
     verified(t, survivor.data_dir)
+
+
+def test_records_that_only_a_returning_node_has_are_kept(t):
+    settings = {"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1", "POSTHORN_CLUSTER_SPREAD": "false"}
+    s = stage(t, cluster(t, 5, ["--password-hash", "sha256"], settings, listeners=["kafka"]))
+    s.produce(s.topic("orders", configs=SHORT_SEGMENTS), [b"0", b"1"])
+    wait_online(s.node, "orders-0")
+    wait_replicated(s.cluster)
+    leader = s.leader("orders")
+    survivor, follower = [each for each in s.nodes if each.name in shown(s.node, "orders-0")["members"] and each is not leader]
+    survivor.kill()
+    missed = [letter * 3000 for letter in "abcde"]
+    for value in missed:
+        s.produce("orders", [value.encode()])
+    leader.kill()
+    follower.kill()
+    survivor.start()
+    wait_standing(survivor, "orders-0")
+    done = survivor.posthorn("cluster", "recover", "orders", "--from", survivor.name)
+    require(done.returncode == 0 and "PARTITION.recovered" in done.stdout, done.stdout + done.stderr)
+    equal(s.produce("orders", [b"new"]), 2)
+
+    follower.start()
+    poll("the records are kept", lambda: "orders-0.recovered" in names(survivor), DEADLINE)
+    leader.start()
+    wait_all_reported(survivor)
+    kept = [value for name in names(survivor) if name.startswith("orders-0.recovered") for value in contents(survivor, name)]
+    # The follower may not know that its last record was committed, so the leader may keep that one again.
+    require(kept in (missed, missed + missed[-1:]), [each[0] for each in kept])
+    equal(s.values("orders"), [b"0", b"1", b"new"])
 
 
 def test_replicas_with_full_disks_reject_producers_and_recover(t):
