@@ -184,6 +184,7 @@ std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy, std::shared_p
   if (proxy.stream) port->stream = std::make_unique<stream_figures>();
   port->exchange = proxy.exchange;
   port->delays = proxy.delays;
+  if (proxy.predecessor) port->delivered_up_to = proxy.predecessor->delivered_up_to.exchange(sequence_end);
   if (port->stream && role_of_port(*port) == stream_role::plain) skip_lost_offsets(*port);
   port->state = make_led_logic(*port);
   if (const auto vhost = origin.vhost.lock()) {

@@ -45,6 +45,7 @@ public:
     if (!records_) return;
     requests_ = std::make_unique<leader_requests>(port);
     had_consumer_ = records_->had_consumer();
+    box_.limit_doubts(port.delivered_up_to.exchange(sequence_end));
     if (!recovered.binned.empty()) list_bin();
     if (recovered.count != 0 && rules_->delivery_limit)
       recovered_ = std::make_unique<recovered_mailbox>(recovered);
@@ -742,7 +743,11 @@ private:
     box_.store_parked();
     run();
     if (transactions_ && !transactions_->empty()) return;
-    if (!writer_.is_free() || box_.has_unsent() || removal_asked_ || !end_retirement(port_)) return;
+    if (!writer_.is_free() || box_.has_unsent() || removal_asked_) return;
+    const auto past = box_.deliveries_so_far();
+    port_.delivered_up_to =
+        past.returned.empty() ? past.doubtful_up_to : std::max(past.doubtful_up_to, past.returned.back().at);
+    if (!end_retirement(port_)) return;
     removed_ = true;
     remove();
   }

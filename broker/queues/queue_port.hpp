@@ -205,6 +205,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::weak_ptr<queue_port>> successor;
   enum class retirement : std::uint8_t { none, announced, due, over };
   std::atomic<retirement> retires{retirement::none};
+  // No message behind this one was delivered. The old port hands that on to the first led port, and to no later one.
+  std::atomic<sequence> delivered_up_to{sequence_end};
   enum class pause_state : std::uint8_t { none, asked, paused };
   std::atomic<pause_state> pause{pause_state::none};
 

@@ -109,6 +109,8 @@ public:
   // The mailbox has just been made from what an earlier leader committed, and all of that may have been delivered. It writes
   // every message and every count of deliveries. Unless its consumer `may_end_node`, no delivery waits for a note.
   void replicate(bool may_end_node);
+  // Its predecessor is known to have delivered no message behind this one. Call it before the first delivery.
+  void limit_doubts(sequence up_to) noexcept { doubtful_up_to_ = std::min(doubtful_up_to_, up_to); }
 
   // Takes the messages in order, or refuses them; hands out nothing yet (see `dispatch`), unless it could not take
   // another one otherwise. The length and size limits reject no message if `is_admitted`.
