@@ -321,6 +321,13 @@ std::string broker::metrics() const {
     const auto cause = static_cast<discard_cause>(index);
     out.add(context().discards.total(cause), {{"cause", to_string(cause)}});
   }
+  out.begin("posthorn_messages_removed_total", "counter",
+            "Messages that have left a queue or an actor without an acknowledgement.");
+  for (std::size_t index = 0; index < departure_names.size(); ++index) {
+    const auto why = static_cast<departure>(index);
+    if (!is_acknowledgement(why))
+      out.add(context().discards.total(why), {{"reason", departure_names.at(index)}});
+  }
   lines.gauge("posthorn_memory_alarm", "1 while the memory alarm blocks publishers.",
               alarms_.of(resource::memory).is_raised() ? 1 : 0);
   return out.text();

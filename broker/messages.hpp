@@ -207,6 +207,8 @@ struct arrived {
   std::shared_ptr<void> claim{};  // on room in the queue: see `claim_room` in queue_port.hpp
   bool is_admitted = false;  // The sender has checked the limits, so the queue rejects none of `unstored`.
   std::shared_ptr<result_offer> offer{};  // Only a run gets one: see durable/turns/result_offers.hpp.
+  bool is_offered =
+      false;  // The queue may be full, so its limits apply to the dead letters in `stored`, too.
 };
 // The rules in the queue's port have changed.
 struct change_rules {};

@@ -148,7 +148,8 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
     const auto ready = port.ready.load(std::memory_order_relaxed);
     const auto held = port.held.load(std::memory_order_relaxed);
     if (const auto dead = port.dead_waiting.load(std::memory_order_relaxed); dead != 0) {
-      const bool is_full = ready + dead >= port.rules()->length_max.value_or(UINT64_MAX);
+      const bool is_full =
+          port.rules()->at_least_once && ready + dead >= port.rules()->length_max.value_or(UINT64_MAX);
       out[is_full ? problem_kind::filling : problem_kind::stuck].push_back(
           {&within, queue.get(), dead, 0, true});
     }
@@ -195,6 +196,8 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
   const working_port working{*one.queue};
   const auto& port = *working;
   const auto waiting = counted_things(one.ready, "message") + (one.ready == 1 ? " waits" : " wait");
+  if (one.has_waiting_letters && !port.rules()->at_least_once)
+    return waiting + " for room in queue " + in_quotes(kept_queue);
   if (one.has_waiting_letters) {
     return (what == problem_kind::filling ? "it is full: " : "") + waiting +
            " to be dead-lettered, because exchange " +
@@ -254,8 +257,12 @@ void name_the_fullest(const node_context& node, problem_kind what, std::vector<p
   for (const auto& one : std::span{all}.first(named)) {
     out.push_back({what, one.queue->name, reason_of_piled(node, what, one, now),
                    one.since == 0 ? 0 : node.clock.date_of(one.since), count_of(one), one.within->vhost()});
-    if (one.has_waiting_letters)
-      out.back().remedy = "declare the dead-letter exchange, and bind a queue with free room to it";
+    if (!one.has_waiting_letters) continue;
+    out.back().remedy = working_port {
+      *one.queue
+      } -> rules()->at_least_once
+          ? "declare the dead-letter exchange, and bind a queue with free room to it"
+          : "send back or delete the kept messages, and finish an upgrade of the cluster";
   }
   for (const auto& one : std::span{all}.subspan(named)) out.back().count += count_of(one);
   if (what == problem_kind::dead_letters && all.size() > named)

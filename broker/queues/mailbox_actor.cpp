@@ -1,7 +1,6 @@
 #include "broker/queues/mailbox_actor.hpp"
 
 #include "base/fault_injection.hpp"
-#include "base/readable_text.hpp"
 #include "broker/queues/clients/channel_limit.hpp"
 #include "broker/queues/dead_letters/recalled_requests.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -30,21 +29,6 @@ constexpr std::uint64_t lingering_max = 256;
 void postpone_past_expiries(std::span<loaded_message> messages, std::int64_t now) noexcept {
   for (auto& one : messages) {
     if (one.expires_at != 0) one.expires_at = std::max(one.expires_at, now);
-  }
-}
-
-// No publisher hears of a rejected dead letter. The mailbox leaves only rejected messages and duplicates in `offered`.
-void report_rejected_letters(const queue_port& port, std::span<const arrival> offered,
-                             std::span<const settlement> settled) {
-  auto count = std::ranges::count_if(
-      settled, [](const settlement& one) { return one.rejected && one.by == publisher_id{}; });
-  const auto vhost = count == 0 ? nullptr : port.origin->vhost.lock();
-  if (!vhost) return;
-  const auto detail = in_quotes(port.origin->name) + " is full";
-  for (const auto& one : offered) {
-    if (!one.message || !one.message->dead_lettered() || count-- <= 0) continue;
-    port.origin->node.discards.note(discard_cause::dead_letter_unroutable, vhost->name(),
-                                    last_queue_of(*one.message).value_or(port.origin->name), detail);
   }
 }
 
@@ -163,7 +147,13 @@ void mailbox_actor::handle(arrived& message) {
       dispatch(now);
     }
   }
-  box_.arrive(rest);
+  if (message.is_offered) [[unlikely]] {
+    limits_.take_room(rest.size());
+    box_.set_reserved(port_.admitted, port_.admitted_size);
+    box_.offer(rest, fx(), now);
+  } else {
+    box_.arrive(rest);
+  }
   if (recalls_ && !message.stored.empty()) [[unlikely]]
     recalls_->rewind_to(message.stored.front().at);
   node_.reached("arrived");
@@ -191,8 +181,6 @@ void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now, bo
   if (rules_->on_overflow != mailbox_rules::overflow::drop_head) [[unlikely]]
     box_.set_reserved(port_.admitted, port_.admitted_size);
   box_.publish(messages, fx(), now, is_admitted);
-  if (rules_->on_overflow != mailbox_rules::overflow::drop_head) [[unlikely]]
-    report_rejected_letters(port_, messages, {fx().settlements.begin() + settled, fx().settlements.end()});
   if (!box_.waits_for_memory() || records_) [[likely]]
     return;
   // What need not survive is settled at once, but its publishers may not outrun the store when memory is full.
@@ -450,6 +438,7 @@ void mailbox_actor::run(std::int64_t now) {
     collect_parcels();
   hold_back_noted();
   take_effects(now);
+  for (const auto& one : box_.take_departures()) node_.discards.count(one);
   fault_site("mailbox.dispatched", port_.described);
   publish_lengths();
   send_out();

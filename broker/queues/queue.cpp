@@ -138,11 +138,6 @@ private:
     prepare_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
       late_ = std::exchange(fx().timeouts, {});
-    if (fx().over_limit_count != 0 && rules_->has_default_delivery_limit) [[unlikely]] {
-      if (const auto vhost = origin_.vhost.lock())
-        node_.discards.note(discard_cause::delivery_limit, vhost->name(), origin_.name, "",
-                            std::exchange(fx().over_limit_count, 0));
-    }
     for (auto& d : fx().dead_letters) {
       dead_letters_.send(d, *rules_, next_, fx(), now);
       letters_.note(next_, d.at);
@@ -255,9 +250,9 @@ private:
       modify(holder, a);
     switch (a.how) {
       case outcome::acknowledged: box_.acknowledge(holder, a.which, fx()); break;
-      case outcome::rejected: box_.reject(holder, a.which, fx(), blame::yes); break;
-      case outcome::discarded: box_.reject(holder, a.which, fx()); break;
-      case outcome::returned: box_.give_back(holder, a.which, fx(), blame::yes, node_.now()); break;
+      case outcome::rejected: box_.reject(holder, a.which, fx(), blame::yes, node_.now()); break;
+      case outcome::discarded: box_.reject(holder, a.which, fx(), blame::no, node_.now()); break;
+      case outcome::returned: box_.fail(holder, a.which, fx(), node_.now()); break;
       case outcome::released: box_.give_back(holder, a.which, fx(), blame::no, node_.now()); break;
       case outcome::unsent: box_.return_unsent(holder, a.which, node_.now()); break;
     }
@@ -268,7 +263,7 @@ private:
     constexpr std::chrono::milliseconds delay_max = std::chrono::years{10};
     const auto now = node_.now();
     auto change = *answer.change;
-    if (change.due != 0)
+    if (change.due != 0 && (comes_back(answer.how) || change.due != rejected_mark))
       change.due = std::clamp(node_.clock.time_of(change.due), now, now + delay_max.count());
     if (box_.modify(holder, answer.which, change) || std::exchange(has_dropped_annotations_, true)) return;
     node_.log(node_context::severity::warning,
@@ -380,7 +375,7 @@ private:
   }
 
   void apply_committed(consumer_id holder, const held_answer& a) {
-    if (a.how == outcome::acknowledged || !rules_->at_least_once) return apply(holder, a);
+    if (a.how == outcome::acknowledged || !rules_->dead_letter_exchange) return apply(holder, a);
     if (a.change) modify(holder, a);
     box_.modify(holder, a.which, {.due = rejected_mark});
     apply(holder, {holder, a.how, a.which});
@@ -648,7 +643,7 @@ private:
     constexpr auto failed = refusal::kind::precondition_failed;
     if (request.if_unused && box_.consumer_count() > 0)
       return refuse(request, failed, port_.described + " in use");
-    if (request.if_empty && box_.ready_count() > 0)
+    if (request.if_empty && (box_.ready_count() > 0 || dead_letters_.some_find_no_place()))
       return refuse(request, failed, port_.described + " not empty");
     deletions_.push_back({std::exchange(request.from, {}), request.token});
     ask_for_removal();

@@ -13,12 +13,6 @@ struct discard_wording {
 
 // In the order of `discard_cause`.
 constexpr std::array<discard_wording, discard_cause_count> discard_wordings{{
-    {"delivery_limit", "queue", "dropped at the default delivery limit",
-     "set dead-letter-exchange in the queue's policy, or set delivery-limit (-1 means no limit)"},
-    {"dead_letter_unroutable", "queue", "dropped instead of being dead-lettered",
-     "give the queue a dead-letter exchange that exists, and bind a queue with free room to it"},
-    {"dead_letter_forbidden", "queue", "not dead-lettered to an actor or topic that needs write permission",
-     "name the receiver in the queue's dead-letter-routing-key, or bind it to a dead-letter exchange"},
     {"link_unroutable", "link", "dropped because the destination had no route",
      "bind a queue to the destination exchange, or give it an alternate exchange"},
     {"amqp10_rejected", "AMQP 1.0 user", "rejected",
@@ -122,12 +116,10 @@ void discard_log::find_problems(std::vector<problem>& out) const {
     for (std::size_t index = 0; index < std::min(all.size(), named_max); ++index) {
       const auto& [where, one] = *all[index];
       const auto& [vhost, name] = where;
-      const bool is_queue = words.subject == "queue" && !vhost.empty();
       out.push_back({.what = words.listed_as,
-                     .path = is_queue ? name : discard_subject(words, vhost, name),
+                     .path = discard_subject(words, vhost, name),
                      .reason = discard_reason(words, one.count, one.detail),
                      .since = one.since,
-                     .vhost = is_queue ? vhost : "",
                      .remedy = std::string{words.remedy}});
     }
     if (all.size() > named_max) out.back().count += all.size() - named_max;

@@ -1,6 +1,7 @@
 // The schema removes or renews a node's queues and exchanges when the node starts again, or is no member any more.
 #include "cluster/schema/schema.hpp"
 
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "cluster/schema/topology_difference.hpp"
 
 #include <algorithm>
@@ -11,7 +12,7 @@ namespace posthorn::cluster {
 
 namespace {
 
-// An outbox that has waited through more replacements of its receiver than this loses its messages.
+// Members before `upgraded_protocol` remember only this many former ids of a mailbox.
 constexpr std::size_t former_ids_max = 16;
 
 bool keeps_messages_on(const exchange_definition& exchange, node_number node) {
@@ -140,7 +141,8 @@ void schema::renew(shared_vhost& in, const topology_change& removal, node_number
   const auto id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
   const auto keep_former = [this, id](mailbox_id old) {
     auto& former = image_.former_ids[id] = std::move(image_.former_ids[old]);
-    if (former.size() == former_ids_max) former.erase(former.begin());
+    // An outbox may have messages under any of them, for as long as its node is down.
+    if (image_.protocol < upgraded_protocol && former.size() == former_ids_max) former.erase(former.begin());
     former.push_back(old);
   };
   for (auto& one : taken) {

@@ -208,7 +208,7 @@ private:
     if (!dead.message) dead.message = std::move(writer_.load({{dead.at, dead.at}, 1, 0}).front().message);
     const auto how = turns_.handler().mark_letter(dead);
     if (how != fate::dropped && !dead_letters_.send(dead, *rules_, next_, fx(), now)) return;
-    if (how == fate::dropped && dead.waits) box_.on_dead_letter_routed(dead.at, fx());
+    if (how == fate::dropped && dead.waits()) box_.on_dead_letter_routed(dead.at, fx(), departure::handled);
     if (const auto* figures = turns_.handler().figures()) figures->on_death(dead.why);
     if (how == fate::unhandled) turns_.tell_of_death(dead, *rules_);
     turns_.reply_to_dead(dead, fx(), next_, now);

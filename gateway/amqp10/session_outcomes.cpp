@@ -3,6 +3,7 @@
 
 #include "gateway/amqp10/connection.hpp"
 #include "gateway/amqp10/message.hpp"
+#include "gateway/core/kept_rejection.hpp"
 
 #include <set>
 
@@ -42,7 +43,9 @@ std::optional<outcome> session::outcome_of(const delivery_state& state) noexcept
 }
 
 void session::answer(std::uint64_t tag, outcome how, const modification_ptr& change) {
-  expects(broker_.answer(channel_, tag, how, change), "the channel knows every unsettled delivery");
+  const auto* const schema = connection_.transport().server().node.context().schema;
+  expects(broker_.answer(channel_, tag, how, gateway::with_kept_rejection(schema, how, change)),
+          "the channel knows every unsettled delivery");
 }
 
 void session::on_disposition(const disposition_frame& disposition) {
@@ -71,7 +74,9 @@ void session::on_disposition(const disposition_frame& disposition) {
         answer(one.tag, how, *change);
         return true;
       }
-      if (auto why = broker_.hold_answer(work->held, channel_, one.tag, how, *change)) {
+      const auto* const schema = connection_.transport().server().node.context().schema;
+      auto marked = gateway::with_kept_rejection(schema, how, *change);
+      if (auto why = broker_.hold_answer(work->held, channel_, one.tag, how, std::move(marked))) {
         failure = {condition::resource_limit_exceeded, std::move(why->text)};
       } else {
         one.is_enlisted = true;

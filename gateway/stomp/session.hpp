@@ -111,7 +111,7 @@ private:
   void remove_subscription(const std::string& id, const std::string& deleted_queue);
   void on_ack(outcome how);
   void remember_acked(const queue_ptr& queue);
-  void answer(delivery_id id, outcome how);
+  void answer(delivery_id id, outcome how, const modification_ptr& change = nullptr);
 
   gateway::connection& client_;
   gateway::broker_session& broker_;

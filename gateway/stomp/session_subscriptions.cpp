@@ -1,6 +1,7 @@
 // SUBSCRIBE and UNSUBSCRIBE, temporary queues, deliveries, and their acknowledgements.
 #include "gateway/stomp/session.hpp"
 
+#include "gateway/core/kept_rejection.hpp"
 #include "gateway/core/names.hpp"
 #include "gateway/stomp/message.hpp"
 
@@ -218,13 +219,22 @@ void session::on_ack(outcome how) {
     const auto& queue = holder->channel->holders[holder->index].queue;
     if (queue->durable && !port_of(*queue).stream) remember_acked(queue);
   }
+  // A client of ActiveMQ expects a dead letter, unless it says `requeue:false`.
+  const bool expects_dead_letter =
+      how == outcome::discarded && is_activemq() && !frame_.headers.find("requeue");
+  const auto change = expects_dead_letter
+                          ? gateway::with_kept_rejection(client_.server().node.context().schema, how)
+                          : nullptr;
+  std::optional<refusal> refused;
   const bool is_outstanding = unacked_.take(*id, [&](delivery_id one, bool is_cumulative) {
-    if (within == nullptr) return answer(one, how);
-    broker_.note_work(within->work);
-    expects(gateway::broker_session::hold_answer(within->work, broker_.channel(), one.tag, false, how),
-            "the channel knows every unacknowledged delivery");
-    within->answered.add(one, is_cumulative);
+    if (within == nullptr) return answer(one, how, change);
+    if (auto why = broker_.hold_answer(within->work, broker_.channel(), one.tag, how, change)) {
+      refused = std::move(why);
+    } else {
+      within->answered.add(one, is_cumulative);
+    }
   });
+  if (refused) return fail("Bad transaction", refused->text);
   if (!is_outstanding)
     return fail("Message not found", "message " + excerpt(text) + " is already acknowledged");
   complete();
@@ -236,8 +246,8 @@ void session::remember_acked(const queue_ptr& queue) {
   std::erase_if(acked_queues_, [](const auto& one) { return port_of(*one.second).is_closed(); });
 }
 
-void session::answer(delivery_id id, outcome how) {
-  expects(broker_.answer(broker_.channel(), id.tag, false, how),
+void session::answer(delivery_id id, outcome how, const modification_ptr& change) {
+  expects(broker_.answer(broker_.channel(), id.tag, how, change),
           "the channel knows every unacknowledged delivery");
 }
 

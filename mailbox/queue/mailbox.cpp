@@ -170,9 +170,12 @@ bool mailbox::has_unsent() const noexcept {
 
 void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t now, bool is_admitted) {
   for (auto& m : messages) {
+    bool is_refused = false;
     if (book_ != nullptr) {
       if (book_->kept && is_there(m, out)) continue;
-      if (!is_admitted && refuses(*m.message, out, now)) {
+      is_refused = !is_admitted && refuses(*m.message, out, now);
+      // No publisher would hear that a dead letter was refused.
+      if (is_refused && (m.from != publisher_id{} || !m.message->dead_lettered())) {
         refuse(m, out);
         continue;
       }
@@ -191,14 +194,18 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     e.expires_at = expiry_of(book_ ? book_->rules.get() : nullptr, *m.message, now);
     if (e.expires_at != 0) [[unlikely]]
       may_expire_ = true;
-    ready_size_ += e.size;
-    resident_ += m.message->footprint();
     if (e.persistent()) {
       unsent_.push_back({at, m.message, m.from, m.number, e.expires_at});
     } else {
       out.settle(m.from, m.number);
     }
     e.message = std::move(m.message);
+    if (is_refused) [[unlikely]] {
+      turn_away(e, out);
+      continue;
+    }
+    ready_size_ += e.size;
+    resident_ += e.message->footprint();
     lane& its = lane_of(e.level);
     if (its.hole.count == 0 && its.tail.empty()) {
       its.head.push_back(std::move(e));
@@ -237,7 +244,7 @@ void mailbox::remember(sequence at, const envelope& message) {
 bool mailbox::is_there(const loaded_message& m) {
   const auto key = deduplication_key_of(m.message->properties());
   if (!key || !book_->kept->original_of(*key)) return false;
-  erase_later({m.at, m.at});
+  forget(sequence_set{{m.at, m.at}}, 1, departure::duplicate);
   claimed_.erase(claimed_.begin(), std::lower_bound(claimed_.begin(), claimed_.end(), first_unreturned()));
   claimed_.insert(std::lower_bound(claimed_.begin(), claimed_.end(), m.at), m.at);
   return true;
@@ -270,14 +277,17 @@ bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint6
                              std::uint64_t next_size, bool was_full) const noexcept {
   if (taken != 0) size = size / count * (count - taken);
   count -= taken;
-  size += book_->parked_size;
+  size += book_->parked_size - book_->dead_size;
   if (book_->rules->keeps_letters) return size >= stray_size_max(*book_->rules);
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
-  if (!book_->rules->quorum)
-    return too_many(count + delayed_count() + 1, size - book_->dead_size + next_size);
-  // Messages that stand aside are still there; so are dead letters that no queue has taken.
-  count += book_->parked.size();
+  if (!book_->rules->quorum) return too_many(count + delayed_count() + 1, size + next_size);
+  // Messages that stand aside are still there. So are dead letters that no queue has taken, if the owner has asked for that.
+  count += delayed_count();
+  if (book_->rules->at_least_once) {
+    count += book_->dead_count;
+    size += book_->dead_size;
+  }
   return was_full ? !well_below_limits(count, size) : too_many(count, size);
 }
 
@@ -311,6 +321,24 @@ void mailbox::refuse(arrival& m, effects& out) {
     return;
   book_->moves = true;
   out.dead_letters.push_back({{}, std::move(m.message), death_reason::maxlen});
+}
+
+// The dead letter of another queue does not fit. It never enters a lane, although a hole may come to cover its sequence.
+void mailbox::turn_away(const entry& e, effects& out) {
+  book_->skipped.add({e.at, e.at});
+  forget_skipped();
+  make_dead({.e = e, .why = death_reason::maxlen, .is_turned_away = true}, out);
+}
+
+void mailbox::offer(std::span<loaded_message> messages, effects& out, std::int64_t now) {
+  for (auto& m : messages) {
+    if (book_ && m.message->dead_lettered() && refuses(*m.message, out, now)) {
+      take_given(m.at);
+      turn_away(entry_of(m), out);
+    } else {
+      arrive({&m, 1});
+    }
+  }
 }
 
 void mailbox::give_away(sequence end) {

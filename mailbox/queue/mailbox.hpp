@@ -20,9 +20,11 @@
 // go out after a crash wait until it is written that they do. Should the node be killed again, that counts as a failure.
 //
 // `mailbox_rules` has what the queue's arguments ask for: messages expire at the head, the oldest give way or the newest
-// are refused when there are too many, and what was given back too often goes. With a dead-letter exchange, such a message
-// is not just gone: it is an effect, a copy goes elsewhere in the transaction that erases it here, and its publisher hears
-// of it no earlier than that.
+// are refused when there are too many, and what was given back too often goes. A message leaves only for a reason in
+// departure.hpp. Any other becomes a dead letter, as all do if there is a dead-letter exchange. It stands aside until its owner
+// has a place for a copy. That copy is written in the transaction that erases it here, and its publisher hears of it no earlier.
+//
+// A consumer that ends may have held many messages, of which it has worked on one. So only the first uses up its delivery limit.
 //
 // A queue with priorities stands in levels: the messages of one level are in order, and no message goes before one of a
 // higher level is gone. A level is what a queue without priorities is as a whole, its part that is only in the store
@@ -39,7 +41,8 @@
 //   I4  At most one journal batch is under way. What it wrote and is now gone is erased by a later batch.
 //   I5  A batch never erases what it appends, so that either half can be written alone.
 //   I6  Memory for bodies that the journal has stored does not exceed `resident_max`, whatever the backlog.
-//   I7  A dead letter is erased and settled by the first batch that is taken after it came out, and that batch `moves`.
+//   I7  A dead letter is erased and settled by the first batch that is taken after it was routed, and that batch `moves`.
+//   I8  Only `forget` makes a message gone, and it counts each that nobody has acknowledged.
 //
 // The code stands in parts: mailbox.cpp has how a mailbox begins and how messages come in; _dispatch how they go out;
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
@@ -58,6 +61,7 @@
 #include "mailbox/queue/balance.hpp"
 #include "mailbox/queue/consumer_order.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/departure.hpp"
 #include "mailbox/queue/held_answer.hpp"
 #include "mailbox/queue/mailbox_commands.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
@@ -124,6 +128,8 @@ public:
   }
   // These messages are in the store already, with sequences that were skipped.
   void arrive(std::span<loaded_message> messages);
+  // The same, but the limits apply to the dead letters among them. Those that do not fit are dead letters here, too.
+  void offer(std::span<loaded_message> messages, effects& out, std::int64_t now);
 
   // Hands ready messages to consumers that can take them, turn by turn; what then stands at the head and has expired, or is
   // too many, goes. What is too many because messages came back goes before anything is handed out. When it needs a message
@@ -156,7 +162,7 @@ public:
   // A holder is gone: all that it held goes back to where it stood, in order. Those that were delivered too often go;
   // without effects, nobody is blamed.
   void release(consumer_id id, effects& out, blame why = blame::yes, std::int64_t now = 0);
-  // The same, but only the messages in `failed` count as failed deliveries.
+  // The same, but only the messages in `failed` count as failed deliveries. Of a consumer's, all but the first are excused.
   void release(consumer_id id, const sequence_set& failed, effects& out, std::int64_t now);
   void release(consumer_id id);
   // `bytes` more may be on their way to it.
@@ -205,12 +211,17 @@ public:
   void forget_reserved(sequence at) { take_given(at); }
   // Like an acknowledgement, after the batch of another mailbox has erased the messages from the store.
   void acknowledge_erased(consumer_id holder, std::span<const sequence_range> which, effects& out);
-  // Like an acknowledgement, but the messages become dead letters. With blame, it is a failed delivery of which they tell.
-  void reject(consumer_id holder, std::span<const sequence_range> which, effects& out, blame why = blame::no);
+  // The messages become dead letters if there is an exchange for that, or if they have the `rejected_mark` and have not expired.
+  // With blame, it is a failed delivery of which they tell.
+  void reject(consumer_id holder, std::span<const sequence_range> which, effects& out, blame why = blame::no,
+              std::int64_t now = 0);
   // The messages go back to where they stood. Those that were delivered too often go; without effects, nobody is blamed.
   void give_back(consumer_id holder, std::span<const sequence_range> which, effects& out,
                  blame why = blame::yes, std::int64_t now = 0);
   void give_back(consumer_id holder, std::span<const sequence_range> which);
+  // Gives back messages whose deliveries the client reports as failed. Clients also say that of all that they have prefetched
+  // when they stop. So if the consumer ends before its next acknowledgement, all but its first message are excused.
+  void fail(consumer_id holder, std::span<const sequence_range> which, effects& out, std::int64_t now);
   // Requeues messages that never reached their client, without counting a delivery.
   void return_unsent(consumer_id holder, std::span<const sequence_range> which, std::int64_t now);
 
@@ -258,9 +269,15 @@ public:
   [[nodiscard]] bool admits(std::span<const message_size> messages) const;
 
   // The outcome for a dead letter that `waits`: its copies go with the next batch, in which it is erased; or there is no
-  // queue that takes it, and it comes out again after a while. Neither may be said of any other message.
-  void on_dead_letter_routed(sequence at, effects& out);
+  // queue that takes it, and it comes out again after a while. Neither may be said of any other message. An owner that wants
+  // no copy says `why`.
+  void on_dead_letter_routed(sequence at, effects& out, departure why = departure::dead_lettered);
   void on_dead_letter_unroutable(sequence at, std::int64_t now);
+
+  // Returns how many messages have left without an acknowledgement since the last call.
+  [[nodiscard]] std::vector<departure_count> take_departures() noexcept {
+    return std::exchange(departed_, {});
+  }
 
   // Makes all messages ready that wait for their retry.
   void end_delays();
@@ -279,8 +296,8 @@ public:
   // Messages of the bin are ready again, in the order of their sequences; `counted` is what the store has of them. False:
   // something has to be written first, and the caller asks again after the next batch.
   [[nodiscard]] bool restore_from_bin(const sequence_set& which, const recovered_mailbox& counted);
-  // Messages of the bin are erased with the next batch. No batch may be under way.
-  void erase_from_bin(const sequence_set& which, effects& out);
+  // Messages of the bin are erased with the next batch. No batch may be under way. So many count as purged.
+  void erase_from_bin(const sequence_set& which, effects& out, std::uint64_t count = 0);
   // The ready messages that need not survive are written all the same.
   void store_ready();
   // So are those that stand aside.
@@ -419,6 +436,7 @@ private:
   struct return_counts {
     std::uint16_t attempts = 0;  // failed deliveries
     std::uint16_t returns = 0;   // these, and all others
+    std::uint16_t excused = 0;   // of the failed ones, those that do not count against the limit
     // Only in a quorum queue: the highest sequence that had been handed out when this message, which has a lower one, was;
     // and how many such there were. 0: it was handed out when its turn came.
     sequence taken_after{};
@@ -426,6 +444,11 @@ private:
     bool stored = false;      // the store may know of these
     bool out = false;         // it was noted that it is handed out
     bool over_limit = false;  // which came out when the node started
+
+    // The store has one number, which counts against the limit. It goes on telling clients that a delivery has failed.
+    [[nodiscard]] std::uint16_t attempts_to_store() const noexcept {
+      return static_cast<std::uint16_t>(std::max(attempts - excused, std::min<int>(attempts, 1)));
+    }
   };
   // Stops at the highest number.
   static void count_up(std::uint16_t& count) noexcept {
@@ -450,6 +473,11 @@ private:
     std::int64_t unit = 0;  // milliseconds; 0: none
     std::int64_t look = 0;  // when one may have been held for too long, and none before; 0: none is held
   };
+  // The deliveries that a consumer has reported as failed since its last acknowledgement.
+  struct failure_run {
+    sequence culprit{};            // It was the first that the consumer held; 0 if none was.
+    std::vector<sequence> others;  // These are excused when the consumer ends.
+  };
   struct holder;
   struct holder_group {
     std::uint64_t room = 0;
@@ -459,7 +487,8 @@ private:
     consumer_spec spec;
     holder_group* group = nullptr;  // null: of none
     time_limit limit;
-    ring<entry> held;  // sorted by sequence; entries in the middle may be `gone`
+    ring<entry> held;                       // sorted by sequence; entries in the middle may be `gone`
+    std::unique_ptr<failure_run> failures;  // may be null
     std::uint32_t held_count = 0;
     bool consuming = false;  // false: cancelled, or never more than a fetcher
     bool in_turn = false;    // stands in turns_
@@ -511,6 +540,7 @@ private:
     std::int64_t due{};
     bool dead = false;
     death_reason why = death_reason::expired;
+    bool is_turned_away = false;  // see `dead_letter`
   };
   // Only a mailbox that has rules has one.
   struct rule_book {
@@ -628,9 +658,8 @@ private:
   [[nodiscard]] std::optional<std::int64_t> head_expiry() const;
   [[nodiscard]] entry entry_of(loaded_message& m) const;
   void hold(holder& h, entry&& e);
-  void erase_holes();
+  [[nodiscard]] sequence_set take_holes();
   void forget_unread_counts();
-  void erase_between(sequence_range part, std::span<const sequence> spared);
   template <class Take>
   void take_held(holder& h, std::span<const sequence_range> which, left how, Take take);
   void after_taking(holder& h);
@@ -647,13 +676,15 @@ private:
   [[nodiscard]] sequence settled_up_to() const noexcept;
   void tell_duplicates(effects& out);
   void remember(sequence at, const envelope& message);
-  void erase_unread(sequence_range which);
   void refuse(arrival& m, effects& out);
+  void turn_away(const entry& e, effects& out);
   [[nodiscard]] bool too_many(std::uint64_t count, std::uint64_t size) const noexcept;
   [[nodiscard]] bool has_too_many() const noexcept;
   template <class Back>
   void release_to(consumer_id id, Back back);
   void come_back(entry e, effects& out, blame why, std::int64_t now);
+  [[nodiscard]] sequence first_held(const holder& h, const sequence_set& among) const;
+  void excuse_failures(holder& h);
   void count_failure(entry& e);
   void count_return(entry& e);
   [[nodiscard]] bool keeps_counts() const noexcept;
@@ -667,7 +698,10 @@ private:
   void complete_batch(journal_batch& batch, batch_limits max);
   [[nodiscard]] std::optional<death_reason> end_of(const entry& e, std::int64_t now) const;
   void end(const entry& e, death_reason why, effects& out);
-  void forget(const entry& e, effects& out, bool moved = false);
+  void make_dead(parked_entry dying, effects& out);
+  void forget(const entry& e, departure why, effects& out);
+  void forget(const sequence_set& unread, std::uint64_t count, departure why);
+  void count_departures(departure why, std::uint64_t count);
   void elide(sequence at, effects& out, bool moved);
   void erase_later(sequence_range which);
   void put_back(entry e);
@@ -734,7 +768,8 @@ private:
   std::vector<journal_append> spills_;  // messages that need not survive, to be written for want of memory
   bool spills_under_way_ = false;
   std::vector<sequence_range> erasures_;
-  std::size_t elided_ = 0;  // of unsent_
+  std::vector<departure_count> departed_;  // has each reason once
+  std::size_t elided_ = 0;                 // of unsent_
   bool under_way_ = false;
 
   sequence next_{1};

@@ -37,7 +37,7 @@ bool mailbox::stands_aside(blame why) const noexcept {
   switch (book_->rules->retry) {
     case delayed_retry::disabled: return false;
     case delayed_retry::all: return true;
-    case delayed_retry::failed: return why == blame::yes;
+    case delayed_retry::failed: return why != blame::no;
     case delayed_retry::returned: return why == blame::no;
   }
   return false;
@@ -129,12 +129,12 @@ void mailbox::end_delays() {
 void mailbox::tell_dead(const parked_entry& p, const envelope_ptr& message, effects& out) {
   dead_letter dead{p.e.at, message, p.why};
   if (p.e.counted) dead.failures = return_counts_.at(p.e.at).attempts;
-  dead.waits = p.dead;
+  dead.is_turned_away = p.is_turned_away;
   dead.annotations = modification_of(p.e.at).annotations;
   out.dead_letters.push_back(std::move(dead));
 }
 
-void mailbox::on_dead_letter_routed(sequence at, effects& out) {
+void mailbox::on_dead_letter_routed(sequence at, effects& out, departure why) {
   const auto found = book_->parked.find(at);
   expects(found != book_->parked.end() && found->second.dead, "a dead letter that waits is routed once");
   const entry e = std::move(found->second.e);
@@ -145,7 +145,7 @@ void mailbox::on_dead_letter_routed(sequence at, effects& out) {
   book_->parked_size -= e.size;
   if (e.message) resident_ -= e.message->footprint();
   book_->moves = true;
-  forget(e, out, true);
+  forget(e, why, out);
 }
 
 void mailbox::on_dead_letter_unroutable(sequence at, std::int64_t now) {
@@ -154,6 +154,12 @@ void mailbox::on_dead_letter_unroutable(sequence at, std::int64_t now) {
           "a dead letter that came out finds no way");
   found->second.due = std::max<std::int64_t>(now + limits_.dead_letter_retry.count(), 1);
   book_->wakes.emplace(found->second.due, at);
+  // No limit bounds the letters that wait, so those that need not survive go to the store when memory is short.
+  entry& e = found->second.e;
+  if (e.where != kept::in_memory || book_->rules->at_least_once || resident_ <= limits_.resident_max) return;
+  e.where = kept::being_stored;
+  spills_.insert(std::ranges::upper_bound(spills_, at, {}, &journal_append::at),
+                 {at, e.message, true, e.expires_at});
 }
 
 }  // namespace posthorn

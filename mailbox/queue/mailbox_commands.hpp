@@ -83,7 +83,11 @@ struct loaded_message {
   std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
 };
 
-// `yes`: a message that comes back counts this as a failed delivery.
-enum class blame : bool { no, yes };
+// Whether a message that comes back counts this as a failed delivery.
+enum class blame : std::uint8_t {
+  no,
+  yes,
+  excused,  // Clients are told of a failure, but it does not count against the delivery limit.
+};
 
 }  // namespace posthorn

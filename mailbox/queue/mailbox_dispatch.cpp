@@ -448,7 +448,7 @@ void mailbox::hand_out(holder& h, entry&& e, effects& out, std::int64_t now) {
   h.spec.spend_credit(*out.deliveries.back().message);
   if (!h.spec.acknowledges) {
     resident_ -= footprint;
-    forget(e, out);
+    forget(e, departure::acknowledged, out);
     return;
   }
   if (stored(e) && resident_ > limits_.resident_max / 2) {

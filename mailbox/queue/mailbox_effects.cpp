@@ -20,7 +20,6 @@ void effects::clear() noexcept {
   timeouts.clear();
   load.reset();
   notes = false;
-  over_limit_count = 0;
 }
 
 }  // namespace posthorn

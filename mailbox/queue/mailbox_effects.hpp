@@ -25,7 +25,8 @@ struct settlement {
       false;  // The reason of the rejection is the queue's length limit. The queue's actor sets this.
 };
 
-// A copy of it is to go to the dead-letter exchange, in the transaction that writes the next batch of this mailbox.
+// A copy of it is to go to the dead-letter exchange, or else to the kept messages, in the transaction that writes the next batch
+// of this mailbox.
 struct dead_letter {
   sequence at{};         // 0: it was refused and was never in this mailbox
   envelope_ptr message;  // null: only in the store, to be read before the next batch is written
@@ -33,11 +34,14 @@ struct dead_letter {
   // Deliveries that failed here; and those that failed before, if there was one here. Only the message itself has the
   // others.
   std::uint16_t failures = 0;
-  // It stays here until its owner says what became of it: `on_dead_letter_routed` or `on_dead_letter_unroutable`.
-  bool waits = false;
+  // It came as the dead letter of another queue, and this one was full.
+  bool is_turned_away = false;
   // Why, in the words of whoever gave it up; may be empty.
   std::string text{};
   std::string annotations{};  // The copy gets these: see modification.hpp.
+
+  // It stays here until its owner says what became of it: `on_dead_letter_routed` or `on_dead_letter_unroutable`.
+  [[nodiscard]] bool waits() const noexcept { return at != sequence{}; }
 };
 
 // The mailbox can go on only with these messages, to be read from the store and given to `on_loaded`.
@@ -62,8 +66,6 @@ struct effects {
   std::vector<consumer_id> timeouts;
   std::optional<load_request> load;
   bool notes = false;  // some of the deliveries wait for their notes
-  // Messages that were dropped at the delivery limit, without a dead-letter exchange.
-  std::uint64_t over_limit_count = 0;
 
   void settle(publisher_id by, std::uint64_t number, bool rejected = false);
   void clear() noexcept;

@@ -22,6 +22,9 @@ constexpr std::uint32_t quorum_prefetch = 2000;
 // The limit of a consumer that may end the node, and is given one message at a time: a few seconds of commits at most.
 constexpr std::uint32_t suspects_one_by_one_max = 256;
 
+// A consumer that ends is excused for at least half as many of its last failures.
+constexpr std::size_t failure_run_max = 8192;
+
 // A time limit of a consumer is so many of its units.
 constexpr std::int64_t units_of_timeout = 8192;
 
@@ -86,6 +89,7 @@ void mailbox::stop_consuming(holder& h) {
   h.consuming = false;
   --consumer_count_;
   leave_turns(h);
+  excuse_failures(h);
 }
 
 void mailbox::detach(const holder& from, entry&& e) {
@@ -101,6 +105,7 @@ void mailbox::release_to(consumer_id id, Back back) {
   if (h.consuming) --consumer_count_;
   h.consuming = false;
   leave_turns(h);
+  excuse_failures(h);
   // A quorum queue takes them back in the order in which they were handed out [amqp 50].
   const bool by_taking = book_ && book_->rules->quorum;
   std::vector<std::tuple<sequence, std::uint64_t, entry>> taken;
@@ -135,10 +140,48 @@ void mailbox::release(consumer_id id, effects& out, blame why, std::int64_t now)
 }
 
 void mailbox::release(consumer_id id, const sequence_set& failed, effects& out, std::int64_t now) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  const holder& h = *found->second;
+  const bool fetches = h.fetches;
+  const bool has_culprit = h.failures && h.failures->culprit != sequence{};
+  const auto culprit = has_culprit ? sequence{} : first_held(h, failed);
   release_to(id, [&](entry e) {
-    const auto why = failed.contains(e.at) ? blame::yes : blame::no;
+    const auto why = !failed.contains(e.at)       ? blame::no
+                     : fetches || e.at == culprit ? blame::yes
+                                                  : blame::excused;
     come_back(std::move(e), out, why, now);
   });
+}
+
+// Returns the one of these held messages that goes out first if all come back, or 0 if it holds none of them.
+sequence mailbox::first_held(const holder& h, const sequence_set& among) const {
+  const auto place_of = [this](const entry& e) -> std::pair<std::uint64_t, std::uint64_t> {
+    if (!book_ || !book_->rules->quorum) return {UINT8_MAX - e.level, e.at.value};
+    const auto counts = e.counted ? return_counts_.at(e.at) : return_counts{};
+    return {(counts.taken != 0 ? counts.taken_after : e.at).value, counts.taken};
+  };
+  const entry* first = nullptr;
+  for (std::size_t i = 0; i < h.held.size() && (first == nullptr || levels_); ++i) {
+    const entry& e = h.held[i];
+    if (e.gone() || e.is_locked || !among.contains(e.at)) continue;
+    if (first == nullptr || place_of(e) < place_of(*first)) first = &e;
+  }
+  return first != nullptr ? first->at : sequence{};
+}
+
+void mailbox::excuse_failures(holder& h) {
+  if (!h.failures) return;
+  auto others = std::exchange(h.failures->others, {});
+  std::sort(others.begin(), others.end());
+  others.erase(std::unique(others.begin(), others.end()), others.end());
+  for (const auto at : others) {
+    const auto found = return_counts_.find(at);
+    if (found == return_counts_.end() || at == h.failures->culprit) continue;
+    auto& counts = found->second;
+    if (counts.excused < counts.attempts) ++counts.excused;
+    if (counts.stored) book_->counts_changed.insert(at);
+  }
 }
 
 void mailbox::release(consumer_id id) {
@@ -338,6 +381,8 @@ void mailbox::take_room(holder_group& group) {
 
 template <class Take>
 void mailbox::take_held(holder& h, std::span<const sequence_range> which, left how, Take take) {
+  if (h.failures && how == left::answered) [[unlikely]]
+    h.failures.reset();
   const auto take_entry = [&](entry& e) {
     if (e.gone()) return;
     --h.held_count;
@@ -387,7 +432,7 @@ void mailbox::acknowledge(consumer_id id, std::span<const sequence_range> which,
   if (found == holders_.end()) return;
   take_held(*found->second, which, left::answered, [&](const entry& e) {
     if (e.message) resident_ -= e.message->footprint();
-    forget(e, out);
+    forget(e, departure::acknowledged, out);
   });
   after_taking(*found->second);
 }
@@ -398,7 +443,7 @@ void mailbox::finish(consumer_id id, std::span<const sequence_range> which, effe
   demand_batch();
   take_held(*found->second, which, left::answered, [&](const entry& e) {
     if (e.message) resident_ -= e.message->footprint();
-    forget(e, out, true);
+    forget(e, departure::finished, out);
   });
   after_taking(*found->second);
 }
@@ -410,12 +455,13 @@ void mailbox::acknowledge_erased(consumer_id id, std::span<const sequence_range>
     if (e.message) resident_ -= e.message->footprint();
     // A message from a publisher may have been written after that batch, so it is erased again.
     if (e.where == kept::in_store) e.where = kept::in_memory;
-    forget(e, out);
+    forget(e, departure::acknowledged, out);
   });
   after_taking(*found->second);
 }
 
-void mailbox::reject(consumer_id id, std::span<const sequence_range> which, effects& out, blame why) {
+void mailbox::reject(consumer_id id, std::span<const sequence_range> which, effects& out, blame why,
+                     std::int64_t now) {
   const auto found = holders_.find(id);
   if (found == holders_.end()) return;
   take_held(*found->second, which, left::answered, [&](entry& e) {
@@ -424,7 +470,10 @@ void mailbox::reject(consumer_id id, std::span<const sequence_range> which, effe
       count_failure(e);
       count_return(e);
     }
-    end(e, death_reason::rejected, out);
+    // A JMS client rejects the messages that expire in its buffer.
+    const bool has_expired = e.expires_at != 0 && e.expires_at <= now;
+    const bool has_exchange = book_ && book_->rules->dead_letter_exchange;
+    end(e, has_expired && !has_exchange ? death_reason::expired : death_reason::rejected, out);
   });
   after_taking(*found->second);
 }
@@ -448,6 +497,27 @@ void mailbox::give_back(consumer_id id, std::span<const sequence_range> which) {
     put_back(std::move(e));
   });
   after_taking(*found->second);
+}
+
+void mailbox::fail(consumer_id id, std::span<const sequence_range> which, effects& out, std::int64_t now) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  holder& h = *found->second;
+  if (h.fetches || !book_ || !book_->rules->delivery_limit) return give_back(id, which, out, blame::yes, now);
+  if (!h.failures) h.failures = std::make_unique<failure_run>();
+  auto& run = *h.failures;
+  const auto first =
+      run.culprit == sequence{} ? first_held(h, sequence_set{{sequence{}, sequence_end}}) : sequence{};
+  if (run.others.size() > failure_run_max)
+    run.others.erase(run.others.begin(), run.others.end() - failure_run_max / 2);
+  take_held(h, which, left::unanswered, [&](entry& e) {
+    if (e.message) held_resident_ += e.message->footprint();  // come_back takes it off again
+    if (e.at == first) run.culprit = first;
+    if (h.consuming) run.others.push_back(e.at);
+    const auto why = h.consuming || e.at == first ? blame::yes : blame::excused;
+    come_back(std::move(e), out, why, now);
+  });
+  after_taking(h);
 }
 
 void mailbox::return_unsent(consumer_id holder, std::span<const sequence_range> which, std::int64_t now) {
@@ -514,8 +584,8 @@ void mailbox::retry_at(consumer_id id, std::span<const sequence_range> which, st
 past_deliveries mailbox::deliveries_so_far() const {
   past_deliveries out{doubtful_up_to_, {}, book_ && book_->suspects != 0};
   for (const auto& [at, counts] : return_counts_) {
-    auto& one =
-        out.returned.emplace_back(past_deliveries::returned_message{at, counts.attempts, counts.returns});
+    auto& one = out.returned.emplace_back(
+        past_deliveries::returned_message{at, counts.attempts_to_store(), counts.returns});
     if (book_ && book_->parked.contains(at)) one.change.due = book_->parked.at(at).due;
   }
   std::ranges::sort(out.returned, {}, &past_deliveries::returned_message::at);
@@ -548,10 +618,12 @@ bool mailbox::has_noted_deliveries() const {
 
 // The message goes from a holder to where it stood; or away, if it was delivered too often [amqp 49].
 void mailbox::come_back(entry e, effects& out, blame why, std::int64_t now) {
+  if (why != blame::no) count_failure(e);
+  if (why == blame::excused) count_up(counts_of(e).excused);
   if (why == blame::yes) {
-    count_failure(e);
+    const auto& counts = counts_of(e);
     if (book_ && applies_delivery_limit_ && book_->rules->delivery_limit &&
-        counts_of(e).attempts > *book_->rules->delivery_limit) {
+        std::cmp_greater(counts.attempts - counts.excused, *book_->rules->delivery_limit)) {
       count_return(e);
       if (e.message) {
         held_resident_ -= e.message->footprint();

@@ -2,6 +2,7 @@
 #include "mailbox/queue/mailbox.hpp"
 
 #include "mailbox/queue/deduplication.hpp"
+#include "mailbox/queue/rejected_mark.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -13,7 +14,7 @@ std::uint64_t mailbox::purge(effects& out) {
   const auto count = ready_count() + delayed_count();
   const auto drop = [&](const entry& e) {
     if (e.message) resident_ -= e.message->footprint();
-    forget(e, out);
+    forget(e, departure::purged, out);
   };
   for (auto& [position, e] : returned_) drop(e);
   returned_.clear();
@@ -29,14 +30,16 @@ std::uint64_t mailbox::purge(effects& out) {
       p = book_->parked.erase(p);
     }
   }
+  std::uint64_t unread_count = 0;
   for_each_lane([&](lane& its) {
+    unread_count += its.hole.count;
     for (auto* part : {&its.head, &its.tail}) {
       for (std::size_t i = 0; i < part->size(); ++i) drop((*part)[i]);
       part->clear();
     }
     its.passed = {next_.value - 1};
   });
-  erase_holes();
+  forget(take_holes(), unread_count, departure::purged);
   ready_size_ = 0;
   forget_unread_counts();
   return count;
@@ -104,71 +107,59 @@ void mailbox::note_delivery(holder& h, entry& e, effects& out) {
   out.deliveries.back().waits_for_note = true;
   out.notes = true;
   if (!h.spec.acknowledges) return;  // it is gone with that batch
+  // A message that was only prefetched has not ended the node. If it does later, it is the first after the next start.
+  if (!h.spec.may_end_node && !h.fetches && h.held_count != 0) return;
   counts_of(e).out = true;
   book_->counts_changed.insert(e.at);
 }
 
-// Erases all of the holes but the messages that were claimed out of them, are held of other levels, or stand aside.
-void mailbox::erase_holes() {
-  if (levels_) {
-    auto spared = claimed_;
-    for (const auto& [id, h] : holders_) {
-      for (std::size_t i = 0; i < h->held.size(); ++i) {
-        if (!h->held[i].gone()) spared.push_back(h->held[i].at);
-      }
-    }
-    for (const auto& [at, p] : book_->parked) spared.push_back(at);
-    std::sort(spared.begin(), spared.end());
-    std::vector<sequence_range> parts;
-    for (auto& [level, its] : levels_->lanes) {
-      const auto part = std::exchange(its.hole, {});
-      if (part.count != 0) parts.push_back({part.first, part.last});
-    }
-    std::sort(parts.begin(), parts.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
-    // The ranges mostly overlap.
-    for (std::size_t i = 0; i < parts.size();) {
-      auto all = parts[i];
-      for (++i; i < parts.size() && parts[i].first.value <= all.last.value + 1; ++i)
-        all.last = std::max(all.last, parts[i].last);
-      erase_between(all, spared);
-    }
-  } else {
-    const auto part = std::exchange(lane_.hole, {});
-    if (part.count != 0) erase_between({part.first, part.last}, claimed_);
-  }
-  claimed_.clear();
-}
-
-void mailbox::erase_between(sequence_range part, std::span<const sequence> spared) {
-  sequence_set unread{part};
-  for (const auto at : spared) unread.remove({at, at});
+// Empties the holes. Returns their sequences, without the messages that were claimed out of them, are held of other levels, or
+// stand aside.
+sequence_set mailbox::take_holes() {
+  sequence_set unread;
+  for_each_lane([&](lane& its) {
+    const auto part = std::exchange(its.hole, {});
+    if (part.count != 0) unread.add({part.first, part.last});
+  });
+  for (const auto at : std::exchange(claimed_, {})) unread.remove({at, at});
+  if (unread.empty()) return unread;
+  if (levels_) unread.remove(outside_of_lanes());
   for (const auto& range : given_) unread.remove(range);
   if (book_) {
     unread.remove(book_->binned);
     unread.remove(book_->skipped);
   }
-  for (const auto& range : unread.ranges()) erase_unread(range);
+  return unread;
 }
 
-// A message goes, and not because somebody has dealt with it: with a dead-letter exchange, a copy of it goes on.
+// A message goes, and not because somebody has dealt with it. Its body does not count as in memory any more.
 void mailbox::end(const entry& e, death_reason why, effects& out) {
   if (!book_ || !book_->rules->dead_letter_exchange) {
-    if (why == death_reason::delivery_limit) ++out.over_limit_count;
-    return forget(e, out);
+    switch (why) {
+      case death_reason::expired: return forget(e, departure::expired, out);
+      case death_reason::maxlen: return forget(e, departure::maxlen, out);
+      case death_reason::rejected:
+        if (!is_rejected_mark(modification_of(e.at).due)) return forget(e, departure::rejected, out);
+        break;
+      case death_reason::delivery_limit: break;
+    }
   }
-  parked_entry dying{.e = e, .dead = book_->rules->at_least_once, .why = why};
-  tell_dead(dying, e.message, out);
-  if (dying.dead) {
-    if (e.message) resident_ += e.message->footprint();  // the caller has taken it off
-    return park(std::move(dying));
-  }
-  book_->moves = true;
-  forget(e, out, true);
+  make_dead({.e = e, .why = why}, out);
 }
 
-// A message is settled for good: by an acknowledgement, a purge, or a consumer that does not acknowledge; or `moved`, as
-// a dead letter.
-void mailbox::forget(const entry& e, effects& out, bool moved) {
+void mailbox::make_dead(parked_entry dying, effects& out) {
+  dying.dead = true;
+  // A dead letter is neither ready nor held, so it makes no other message a duplicate.
+  if (book_->kept) book_->kept->remove({dying.e.at, dying.e.at});
+  if (dying.e.message) resident_ += dying.e.message->footprint();
+  tell_dead(dying, dying.e.message, out);
+  park(std::move(dying));
+}
+
+// The one way in which a message leaves for good: I8.
+void mailbox::forget(const entry& e, departure why, effects& out) {
+  if (!is_acknowledgement(why)) [[unlikely]]
+    count_departures(why, 1);
   if (book_ && book_->kept) [[unlikely]]
     book_->kept->remove({e.at, e.at});
   if (e.counted) [[unlikely]]
@@ -184,10 +175,25 @@ void mailbox::forget(const entry& e, effects& out, bool moved) {
     }
   } else if (e.at <= sent_last_) {
     erase_later({e.at, e.at});
-    if (moved && !stored(e)) book_->moved_sent.push_back(e.at);
+    if (is_move(why) && !stored(e)) book_->moved_sent.push_back(e.at);
   } else {
-    elide(e.at, out, moved);
+    elide(e.at, out, is_move(why));
   }
+}
+
+// The same for `count` messages that are only in the store.
+void mailbox::forget(const sequence_set& unread, std::uint64_t count, departure why) {
+  count_departures(why, count);
+  for (const auto& range : unread.ranges()) {
+    if (book_ && book_->kept) book_->kept->remove(range);
+    erase_later(range);
+  }
+}
+
+void mailbox::count_departures(departure why, std::uint64_t count) {
+  if (count == 0) return;
+  const auto found = std::ranges::find(departed_, why, &departure_count::why);
+  (found != departed_.end() ? *found : departed_.emplace_back(departure_count{why})).count += count;
 }
 
 void mailbox::elide(sequence at, effects& out, bool moved) {
@@ -230,12 +236,6 @@ void mailbox::elide(sequence at, effects& out, bool moved) {
     unsent_.pop_front();
     --elided_;
   }
-}
-
-// The range is a part of what is only in the store.
-void mailbox::erase_unread(sequence_range which) {
-  if (book_ && book_->kept) book_->kept->remove(which);
-  erase_later(which);
 }
 
 void mailbox::erase_later(sequence_range which) {
@@ -327,7 +327,7 @@ void mailbox::take_counts(journal_batch& batch, std::size_t count_max) {
       continue;
     }
     its.stored = true;
-    batch.counts.push_back({*at, its.attempts, its.returns, its.out, modification_of(*at)});
+    batch.counts.push_back({*at, its.attempts_to_store(), its.returns, its.out, modification_of(*at)});
     size += batch.counts.back().change.annotations.size();
     at = changed.erase(at);
   }
@@ -355,7 +355,7 @@ journal_batch mailbox::take_last_batch() {
   } else {
     auto& returned = known->returned;
     for (const auto& [at, counts] : return_counts_)
-      returned.push_back({at, counts.attempts, counts.returns, false, modification_of(at)});
+      returned.push_back({at, counts.attempts_to_store(), counts.returns, false, modification_of(at)});
     std::sort(returned.begin(), returned.end(), [](const auto& a, const auto& b) { return a.at < b.at; });
   }
   batch.deliveries = std::move(known);

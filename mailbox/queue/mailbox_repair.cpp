@@ -178,7 +178,7 @@ taken_messages mailbox::take_out(std::span<const seen_message> messages, keep wh
       leave_to_store(e);
     } else {
       if (e.message) resident_ -= e.message->footprint();
-      forget(e, out, true);
+      forget(e, departure::taken_out, out);
     }
   }
   if (where == keep::in_bin) {
@@ -278,7 +278,7 @@ void mailbox::store_ready() {
   sort_spills();
 }
 
-void mailbox::erase_from_bin(const sequence_set& which, effects& out) {
+void mailbox::erase_from_bin(const sequence_set& which, effects& out, std::uint64_t count) {
   expects(!under_way_, "the bin is erased between two batches");
   // On a full disk, some may never have been written.
   std::erase_if(spills_, [&](const journal_append& s) { return which.contains(s.at); });
@@ -291,7 +291,7 @@ void mailbox::erase_from_bin(const sequence_set& which, effects& out) {
   book_->binned.remove(which);
   book_->skipped.add(which);
   forget_skipped();
-  for (const auto& range : which.ranges()) erase_later(range);
+  forget(which, count, departure::purged);
 }
 
 bool mailbox::restore_from_bin(const sequence_set& which, const recovered_mailbox& counted) {

@@ -39,14 +39,14 @@ struct mailbox_rules {
     reject_publish_dlx,  // the newest are refused and dead-lettered
   };
   overflow on_overflow = overflow::drop_head;
-  std::optional<std::string> dead_letter_exchange{};  // without it, there are no dead letters
+  std::optional<std::string> dead_letter_exchange{};  // without it, dead letters can only be kept
   std::optional<std::string> dead_letter_routing_key{};
   // How often a message may be given back. It is counted up to 65535; a limit above that is never reached.
   std::optional<std::uint32_t> delivery_limit{};
   // Deliveries that failed in the queues that a dead letter comes from do not count. So it is with durable actors.
   bool counts_anew = false;
   // In a quorum queue with a dead-letter exchange and reject_publish, a dead letter that no queue takes stays until one
-  // does [amqp 64] [amqp 66].
+  // does, and counts towards the limits [amqp 64] [amqp 66]. Without this rule, it goes to the kept messages.
   bool at_least_once = false;
   // The dead-letter exchange is the default one, and the queue of the dead letters is made when the first one dies. So it is
   // with durable actors that say nothing else.

@@ -1,5 +1,6 @@
-// A rejected message stays in its mailbox while its dead letter waits. If a transaction has rejected it, a special
-// `modification::due` is stored with it, so that it is still a dead letter after a restart.
+// A special `modification::due` says that a rejected message is a dead letter, even if its queue has no dead-letter exchange.
+// It is stored while the letter waits, so that the message is still one after a restart. A transaction sets it, and so does a
+// consumer whose rejection does not ask for erasure.
 #pragma once
 
 #include <cstdint>

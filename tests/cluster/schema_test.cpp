@@ -741,6 +741,22 @@ TEST_CASE("the former ids of a renewed queue lead to it until it is deleted", "[
   CHECK(nodes.value.image().former_ids.empty());
 }
 
+TEST_CASE("an outbox finds its queue after any number of replacements", "[schema]") {
+  for (const bool is_upgraded : {false, true}) {
+    three_nodes nodes;
+    nodes.ask(a_queue("q"));
+    if (is_upgraded) nodes.apply(protocol_change{schema_protocol_max});
+    const auto oldest = nodes.id_of("q");
+    for (std::uint64_t next = 4; next < 24; ++next) {
+      nodes.restart({next});
+      nodes.value.on_removed(++nodes.index, home_of(nodes.id_of("q")), node_number{next});
+    }
+    // The log of the previous release replays as it ran.
+    CHECK(nodes.value.successors().size() == (is_upgraded ? 20 : 16));
+    CHECK(nodes.value.successors().contains(oldest) == is_upgraded);
+  }
+}
+
 namespace {
 
 declare_exchange with_topic_id(declare_exchange command, std::uint8_t id = 1) {

@@ -1,6 +1,8 @@
 #include "broker/queues/dead_letters/dead_letter_sender.hpp"
 
+#include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
@@ -23,21 +25,22 @@ constexpr std::size_t texts_max = 1000;   // the others go without
 constexpr std::int64_t making_time = 50;  // milliseconds until a queue is there
 
 // A full queue of another journal does not count here: the letter waits for it in the outbox.
-bool takes_kept_letter(const journal& from, queue_port& to, std::int64_t now) {
+bool has_room_for_letter(const journal& from, queue_port& to, std::int64_t now) {
   if (const auto queue = port_within(from, to)) return !is_full_with_coming(*queue);
   return !to.is_full() && capacity_of_outbox(from, to, now) == capacity::free;
 }
 
-// A queue that may be full decides by itself, since its consumers may take some letters at once.
-bool add_letter(outgoing& next, const journal& from, queue_port& to, const envelope_ptr& letter, bool is_kept,
-                std::int64_t now) {
+// A queue that may be full decides by itself, since its consumers may take some letters at once. It keeps the others.
+bool add_letter(outgoing& next, const journal& from, queue_port& to, const envelope_ptr& letter,
+                bool has_room, std::int64_t now) {
   const auto limited = rejects_overflow(to) ? port_within(from, to) : nullptr;
-  if (limited && !is_kept && is_full_with_coming(*limited)) {
-    next.offer(*limited, letter);
-    return true;
-  }
+  const bool may_be_full = limited && !has_room && is_full_with_coming(*limited);
   if (!next.add(from, to, letter, now)) return false;
-  if (limited || is_kept) next.claim_capacity(*letter);
+  if (may_be_full) {
+    next.parcels.back().messages.is_offered = true;
+  } else if (limited || has_room) {
+    next.claim_capacity(*letter);
+  }
   return true;
 }
 
@@ -51,40 +54,225 @@ bool has_forbidden_key(const queue_port& from, const topology& where, const enve
   return false;
 }
 
+// One attempt to find a place for a dead letter, whose message is at hand.
+class letter_placement {
+public:
+  enum class verdict : std::uint8_t {
+    placed,
+    circles,  // Its TTL or a length limit has sent it round, back to a queue that it has left for the same reason.
+    queue_is_coming,  // The queue of kept messages is being declared.
+    no_place,
+  };
+
+  letter_placement(queue_port& from, vhost_port& vhost, const dead_letter& dead, const mailbox_rules& rules,
+                   outgoing& next, std::int64_t now)
+      : port_{from},
+        node_{from.origin->node},
+        vhost_{vhost},
+        dead_{dead},
+        rules_{rules},
+        next_{next},
+        now_{now} {
+    const bool is_from_client = port_.path.empty() && !dead.message->dead_lettered();
+    message_ = is_from_client ? without_private_key(dead.message) : dead.message;
+    if (!dead.annotations.empty()) message_ = amqp10::with_annotations(message_, dead.annotations);
+  }
+
+  [[nodiscard]] verdict place() {
+    const bool passes_overflow_on = rules_.on_overflow == mailbox_rules::overflow::reject_publish_dlx;
+    if (dead_.is_turned_away && !(passes_overflow_on && rules_.dead_letter_exchange))
+      return keep_here(keep_reason::queue_full, "");
+    if (rules_.dead_letter_exchange) return route();
+    if (dead_.why == death_reason::rejected) return keep_here(keep_reason::rejected, "");
+    if (dead_.why != death_reason::delivery_limit)
+      return keep_here(keep_reason::no_route, "a policy change removed the dead-letter exchange");
+    return node_.faults.limit_erases ? verdict::placed : keep_here(keep_reason::delivery_limit, "");
+  }
+
+private:
+  struct letter_targets {
+    std::vector<std::shared_ptr<queue_port>> ports;
+    std::vector<std::string_view> histories;
+    std::vector<std::string> without_kind;  // actors whose kinds the program lacks
+    bool is_forbidden = false, circles = false;
+  };
+
+  [[nodiscard]] verdict route() {
+    const auto where = vhost_.snapshot();
+    const auto copy = copy_for_exchange();
+    if (!copy)
+      return rules_.at_least_once ? verdict::no_place : keep_here(keep_reason::no_route, copy.error().text);
+    const auto to = targets_of(*where, **copy);
+    const auto& from = port_.origin->journal;
+    const bool needs_room = rules_.at_least_once && dead_.waits();
+    const bool is_obstructed = to.is_forbidden || !to.without_kind.empty();
+    const auto has_room = [&](const auto& port) { return has_room_for_letter(from, *port, now_); };
+    if (needs_room && (is_obstructed || to.ports.empty() || !std::ranges::all_of(to.ports, has_room)))
+      return verdict::no_place;
+    // This comes first, so that a letter which has to wait has sent no copy.
+    if (const auto kept = is_obstructed ? keep_obstructed(to, **copy) : verdict::placed;
+        kept != verdict::placed)
+      return kept;
+
+    auto letter = *copy;
+    node_.mark_fan_out(letter, to.ports.size());
+    // A queue that closes meanwhile goes with what it has.
+    const auto added_count = std::ranges::count_if(
+        to.ports, [&](const auto& port) { return add_letter(next_, from, *port, letter, needs_room, now_); });
+    auto out = verdict::placed;
+    if (added_count == 0 && !is_obstructed && (needs_room || to.histories.empty()))
+      out = needs_room ? verdict::no_place : keep_unrouted(to, *letter);
+    if (out == verdict::placed || out == verdict::circles) report(*where, to, letter);
+    return out;
+  }
+
+  // The dead letter as the dead-letter exchange gets it.
+  [[nodiscard]] result<envelope_ptr> copy_for_exchange() const {
+    death event;
+    event.queue = port_.origin->name;
+    event.reason = dead_.why;
+    event.exchange = *rules_.dead_letter_exchange;
+    event.time = std::chrono::seconds{node_.clock.date_of(now_) / 1000};
+    event.dead_lettered_before = dead_.message->dead_lettered();
+    event.failures = std::max(dead_.failures, dead_.message->failures());
+    event.text = dead_.text;
+    if (rules_.dead_letter_routing_key) event.routing_key = *rules_.dead_letter_routing_key;
+    return make_dead_letter(*message_, event);
+  }
+
+  [[nodiscard]] letter_targets targets_of(const topology& where, const envelope& letter) const {
+    letter_targets out;
+    auto queues = route_of(where, letter, {.chance = node_.next_chance(), .histories = &out.histories});
+    const bool is_default_exchange = rules_.dead_letter_exchange->empty();
+    out.is_forbidden =
+        is_default_exchange && !rules_.dead_letter_routing_key && has_forbidden_key(port_, where, letter);
+    if (out.is_forbidden)
+      std::erase_if(queues, [](const queue_ptr& queue) { return may_be_guarded(*queue); });
+    for (const auto& to : queues) {
+      if (would_cycle(letter, to->name, dead_.why)) {
+        out.circles = true;
+      } else if (auto port = node_.durable->port_for(*to)) {
+        out.ports.push_back(std::move(port));
+      } else {
+        out.without_kind.push_back(to->name);
+      }
+    }
+    if (!queues.empty() || !is_default_exchange || out.is_forbidden) return out;
+    // The default exchange leads to durable actors, too, but not to the node's own, which have no definition.
+    const auto name = letter.routing_key();
+    out.circles = would_cycle(letter, name, dead_.why);
+    if (out.circles || (node_.durable->knows(name) && !node_.durable->definition_of(name))) return out;
+    if (auto actor = node_.durable->find(name)) out.ports.push_back(std::move(actor));
+    return out;
+  }
+
+  [[nodiscard]] verdict keep_obstructed(const letter_targets& to, const envelope& letter) {
+    if (to.is_forbidden) {
+      return keep_here(keep_reason::no_route,
+                       "routing key " + in_quotes(letter.routing_key()) + " needs write permission");
+    }
+    if (to.without_kind.size() > 1)
+      return keep_here(keep_reason::no_kind,
+                       "it is for " + in_quotes(to.without_kind.front()) + " and others");
+    return keep_letter(letter, {keep_reason::no_kind, to.without_kind.front(), dead_.text});
+  }
+
+  [[nodiscard]] verdict keep_unrouted(const letter_targets& to, const envelope& letter) {
+    const bool is_asked_for = dead_.why != death_reason::delivery_limit && !dead_.is_turned_away;
+    if (to.circles && is_asked_for) return verdict::circles;
+    return keep_here(keep_reason::no_route,
+                     "no route for " + route_detail(letter.exchange(), letter.routing_key()));
+  }
+
+  // `send-back` returns the message to this mailbox.
+  [[nodiscard]] verdict keep_here(keep_reason reason, const std::string& obstacle) {
+    auto text = obstacle.empty() ? "" : std::string{to_string(dead_.why)} + ", and " + obstacle;
+    text += (text.empty() || dead_.text.empty() ? "" : ": ") + dead_.text;
+    return keep_letter(*message_, {reason, port_.origin->name, text, dead_.failures});
+  }
+
+  [[nodiscard]] verdict keep_letter(const envelope& message, const keeping& why) {
+    if (!dead_.waits()) return verdict::placed;  // Its publisher was refused, and still has it.
+    switch (keep(node_, vhost_, port_.origin->journal, next_, message, why, now_)) {
+      case keep_outcome::kept: return verdict::placed;
+      case keep_outcome::not_yet: return verdict::queue_is_coming;
+      case keep_outcome::no_room: break;
+    }
+    return verdict::no_place;
+  }
+
+  void report(const topology& where, const letter_targets& to, const envelope_ptr& letter) {
+    node_.tracer.on_dead_letter(port_.origin->name, dead_, *letter);
+    next_.note_passage(vhost_.shared_from_this(), to.histories, letter);
+    if (!node_.flows.is_on()) [[likely]]
+      return;
+    const auto self = flow_end::of_mailbox(port_.origin->name, !port_.path.empty());
+    next_.flows.add_route(node_.flows, where.vhost(), self, letter->exchange(), to.ports);
+  }
+
+  queue_port& port_;
+  node_context& node_;
+  vhost_port& vhost_;
+  const dead_letter& dead_;
+  const mailbox_rules& rules_;
+  outgoing& next_;
+  std::int64_t now_;
+  envelope_ptr message_;  // with its annotations, and without a private key
+};
+
 }  // namespace
 
 bool dead_letter_sender::send(dead_letter& dead, const mailbox_rules& rules, outgoing& next, effects& fx,
                               std::int64_t now) {
-  if (!dead.waits) {
-    node_.counters.dead_lettered->inc();
-    (void)send_copies(dead, rules, next, false, now);
-    return true;
-  }
+  using placement = letter_placement::verdict;
+  if (!dead.message) dead.message = std::move(writer_.load({{dead.at, dead.at}, 1, 0}).front().message);
   const auto text = texts_.find(dead.at);
   if (dead.text.empty() && text != texts_.end()) dead.text = text->second;
-  if (send_copies(dead, rules, next, rules.at_least_once, now)) {
-    if (text != texts_.end()) texts_.erase(text);
-    node_.counters.dead_lettered->inc();
-    box_.on_dead_letter_routed(dead.at, fx);
-    if (box_.waiting_dead_count() == 0) lacks_way_ = false;
-    return true;
+  const auto vhost = port_.origin->vhost.lock();
+  const auto how =
+      vhost ? letter_placement{port_, *vhost, dead, rules, next, now}.place() : placement::no_place;
+  if (dead.waits() && how != placement::placed && how != placement::circles) {
+    if (text == texts_.end() && !dead.text.empty() && texts_.size() < texts_max) texts_[dead.at] = dead.text;
+    wait(dead, rules, how == placement::queue_is_coming, now);
+    return false;
   }
-  if (text == texts_.end() && !dead.text.empty() && texts_.size() < texts_max) texts_[dead.at] = dead.text;
+  node_.counters.dead_lettered->inc();
+  if (!dead.waits()) return true;
+  if (text != texts_.end()) texts_.erase(text);
+  const auto by_rule = dead.why == death_reason::expired ? departure::expired : departure::maxlen;
+  box_.on_dead_letter_routed(dead.at, fx, how == placement::placed ? departure::dead_lettered : by_rule);
+  if (box_.waiting_dead_count() != 0) return true;
+  lacks_way_ = false;
+  awaits_queue_since_ = 0;
+  return true;
+}
+
+void dead_letter_sender::wait(const dead_letter& dead, const mailbox_rules& rules, bool is_queue_coming,
+                              std::int64_t now) {
+  const auto interval = node_.limits.dead_letter_retry.count();
+  const auto retry_after = [&](std::int64_t delay) {
+    box_.on_dead_letter_unroutable(dead.at, now - interval + std::min(delay, interval));
+  };
   node_.counters.dead_letter_retries->inc();
+  if (is_queue_coming) {
+    // A cluster without a majority declares nothing, so the delays grow.
+    if (awaits_queue_since_ == 0) awaits_queue_since_ = now;
+    return retry_after(std::max(kept_queue_making_time.count(), (now - awaits_queue_since_) / 2));
+  }
   const bool is_news = !std::exchange(lacks_way_, true);
   if (is_news && rules.makes_dead_letter_queue) {
     make_queue(rules);
-    // It is tried again as soon as that is done.
-    box_.on_dead_letter_unroutable(dead.at, now - node_.limits.dead_letter_retry.count() + making_time);
-    return false;
+    return retry_after(making_time);
   }
-  box_.on_dead_letter_unroutable(dead.at, now);
-  if (!is_news) return false;
+  retry_after(interval);
+  if (!is_news) return;
   node_.log(node_context::severity::warning,
-            "dead letters of " + port_.described + " are kept and retried every " +
-                std::to_string(node_.limits.dead_letter_retry.count()) + " ms: exchange '" +
-                rules.dead_letter_exchange.value_or("") + "' routes them to no queue, or to a full queue");
-  return false;
+            "dead letters of " + port_.described + " are kept and retried every " + std::to_string(interval) +
+                " ms: " +
+                (rules.at_least_once ? "exchange '" + rules.dead_letter_exchange.value_or("") +
+                                           "' routes them to no queue, or to a full queue"
+                                     : "queue " + in_quotes(kept_queue) +
+                                           " is full, or waits for the upgrade of all members"));
 }
 
 // Nobody waits for the answer: the dead letter is tried again.
@@ -95,98 +283,6 @@ void dead_letter_sender::make_queue(const mailbox_rules& rules) {
   command.name = rules.dead_letter_routing_key.value_or("");
   command.durable = true;
   vhost->post(topology_request{{}, 0, std::move(command)});
-}
-
-// The dead letter as the dead-letter exchange gets it.
-result<envelope_ptr> dead_letter_sender::copy_of(dead_letter& dead, const mailbox_rules& rules,
-                                                 std::int64_t now) const {
-  if (!dead.message) dead.message = std::move(writer_.load({{dead.at, dead.at}, 1, 0}).front().message);
-  death event;
-  event.queue = port_.origin->name;
-  event.reason = dead.why;
-  event.exchange = *rules.dead_letter_exchange;
-  event.time = std::chrono::seconds{node_.clock.date_of(now) / 1000};
-  event.dead_lettered_before = dead.message->dead_lettered();
-  event.failures = std::max(dead.failures, dead.message->failures());
-  event.text = dead.text;
-  if (rules.dead_letter_routing_key) event.routing_key = *rules.dead_letter_routing_key;
-  const bool is_from_client = port_.path.empty() && !event.dead_lettered_before;
-  const auto message = is_from_client ? without_private_key(dead.message) : dead.message;
-  if (dead.annotations.empty()) return make_dead_letter(*message, event);
-  return make_dead_letter(*amqp10::with_annotations(message, dead.annotations), event);
-}
-
-// False, and no copy goes: with `all_or_none`, there is no way for one of them, or its queue takes no more.
-bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rules, outgoing& next,
-                                     bool all_or_none, std::int64_t now) {
-  const auto vhost = port_.origin->vhost.lock();
-  if (!vhost) return !all_or_none;
-  if (!rules.dead_letter_exchange) {
-    if (dead.waits)
-      node_.discards.note(discard_cause::dead_letter_unroutable, vhost->name(), port_.origin->name,
-                          "a policy change removed the dead-letter exchange while the message waited");
-    return true;
-  }
-  const auto where = vhost->snapshot();
-  if (all_or_none && where->find_exchange(*rules.dead_letter_exchange) == nullptr) return false;
-  auto copy = copy_of(dead, rules, now);
-  if (!copy) {
-    if (all_or_none) return false;
-    node_.log(node_context::severity::warning,
-              "a dead letter of " + port_.described + " was dropped: " + copy.error().text);
-    return true;
-  }
-  std::vector<std::string_view> histories;
-  auto queues = route_of(*where, **copy, {.chance = node_.next_chance(), .histories = &histories});
-  if (rules.dead_letter_exchange->empty() && !rules.dead_letter_routing_key &&
-      has_forbidden_key(port_, *where, **copy)) {
-    if (all_or_none) return false;
-    node_.discards.note(discard_cause::dead_letter_forbidden, vhost->name(), port_.origin->name,
-                        route_detail("", (*copy)->routing_key()));
-    std::erase_if(queues, [](const queue_ptr& queue) { return may_be_guarded(*queue); });
-    if (queues.empty()) return true;
-  }
-  bool all_take = true;
-  std::vector<std::shared_ptr<queue_port>> targets;
-  const auto add = [&](const std::shared_ptr<queue_port>& target) {
-    // One that closes meanwhile goes with what it has.
-    all_take = all_take && target != nullptr &&
-               (!all_or_none || takes_kept_letter(port_.origin->journal, *target, now));
-    if (target != nullptr) targets.push_back(target);
-  };
-  for (const auto& to : queues) {
-    if (would_cycle(**copy, to->name, dead.why)) continue;
-    const auto target = node_.durable->port_for(*to);
-    if (!target && !all_or_none && !std::exchange(has_told_of_kind_, true)) {
-      node_.log(node_context::severity::warning,
-                "dead letters of " + port_.described + " for actor '" + to->name +
-                    "' are dropped while this program lacks its kind: the strategy at-least-once keeps them");
-    }
-    add(target);
-  }
-  if (queues.empty() && rules.dead_letter_exchange->empty() &&
-      !would_cycle(**copy, (*copy)->routing_key(), dead.why)) {
-    // The default exchange leads to durable actors, too, but not to the node's own, which have no definition.
-    const auto name = (*copy)->routing_key();
-    const bool is_internal = node_.durable->knows(name) && !node_.durable->definition_of(name);
-    if (const auto actor = is_internal ? nullptr : node_.durable->find(name)) add(actor);
-  }
-  if (all_or_none && (targets.empty() || !all_take)) return false;
-  // A durable actor logs its own dead letters.
-  if (queues.empty() && targets.empty() && histories.empty() && port_.path.empty())
-    node_.discards.note(discard_cause::dead_letter_unroutable, vhost->name(), port_.origin->name,
-                        "no route for " + route_detail((*copy)->exchange(), (*copy)->routing_key()));
-  node_.mark_fan_out(*copy, targets.size());
-  node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
-  next.note_passage(vhost, histories, *copy);
-  if (node_.flows.is_on()) [[unlikely]] {
-    const auto self = flow_end::of_mailbox(port_.origin->name, !port_.path.empty());
-    next.flows.add_route(node_.flows, where->vhost(), self, (*copy)->exchange(), targets);
-  }
-  bool all_added = true;
-  for (const auto& target : targets)
-    all_added = add_letter(next, port_.origin->journal, *target, *copy, all_or_none, now) && all_added;
-  return all_added || !all_or_none;
 }
 
 }  // namespace posthorn

@@ -76,6 +76,7 @@ outgoing waiting_letters::take_some(outgoing& all, std::vector<sequence_range>& 
   std::size_t next = 0;
   for (auto& p : all.parcels) {
     outgoing::parcel now{p.to, {}}, later{p.to, {}};
+    now.messages.is_offered = later.messages.is_offered = p.messages.is_offered;
     now.messages.unstored = std::move(p.messages.unstored);
     for (auto& m : p.messages.stored) {
       auto& to = goes[next++] ? now : later;

@@ -136,7 +136,8 @@ std::optional<repair_outcome> mailbox_repairs::restore(const restore_binned& ord
 
 std::optional<repair_outcome> mailbox_repairs::erase(erase_binned& order, effects& fx) {
   if (!of_.writer.is_free()) return std::nullopt;
-  of_.box.erase_from_bin(order.entry.sequences.take_ranges(message_trash::ranges_at_once), fx);
+  const auto part = order.entry.sequences.take_ranges(message_trash::ranges_at_once);
+  of_.box.erase_from_bin(part, fx, order.entry.sequences.empty() ? order.entry.count : 0);
   if (!order.entry.sequences.empty()) return std::nullopt;
   take_out_of_bin(order.entry.id);
   return repair_outcome{.count = order.entry.count, .size = order.entry.size};

@@ -132,11 +132,6 @@ void outgoing::claim_capacity(const envelope& message) {
   last.to->coming_size += size;
 }
 
-void outgoing::offer(queue_port& to, const envelope_ptr& message) {
-  expects(!to.is_proxy(), "only the queue itself can decide on an offered message");
-  pass(to, message);
-}
-
 void outgoing::pass(queue_port& to, const envelope_ptr& message) {
   parcel_for(to).messages.unstored.push_back({message, {}, 0});
 }

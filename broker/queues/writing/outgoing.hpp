@@ -89,9 +89,7 @@ struct outgoing {
   // Counts the message that was just added as `coming` in the mailbox or outbox that gets it, until it arrives.
   void claim_capacity(const envelope& message);
   // The queue gets the message like a publish after the batch is durable, and may reject it. It is not
-  // stored with the batch. `to` must not be a proxy.
-  void offer(queue_port& to, const envelope_ptr& message);
-  // The same for any port. A proxy drops the message if it cannot reach its mailbox.
+  // stored with the batch. A proxy drops the message if it cannot reach its mailbox.
   void pass(queue_port& to, const envelope_ptr& message);
   // The message passed these exchanges, which have a recent history: they hear of it when it is durable.
   void note_passage(const std::shared_ptr<vhost_port>& vhost, std::span<const std::string_view> exchanges,

@@ -72,9 +72,10 @@ bool has_capacity_for(const queue_port& queue, std::uint64_t size) {
   if (!rejects_overflow(queue)) return true;
   if (queue.content == queue_port::content_state::unread) return false;  // Its length is not known yet.
   mailbox_load load{queue.coming, queue.coming_size};  // This includes `claim_all_room`, for the same reason.
-  load.count += queue.ready + queue.delayed + queue.dead_waiting;
+  load.count += queue.ready + queue.delayed;
   load.size += queue.ready_size;
   const auto rules = queue.rules();
+  if (rules->at_least_once) load.count += queue.dead_waiting;
   if (rules->length_max && load.count >= *rules->length_max) return false;
   return !rules->size_max || load.count == 0 || load.size + size <= *rules->size_max;
 }

@@ -17,12 +17,12 @@ TEST_CASE("discards are logged once a minute, take bounded memory, and are liste
     b.node.advance(time);
     node.discards.sweep();
   };
-  for (int i = 0; i < 5; ++i) node.discards.note(discard_cause::delivery_limit, "/", "a\nb", "");
+  for (int i = 0; i < 5; ++i) node.discards.note(discard_cause::mqtt_slow_client, "/", "a\nb", "");
   pass(std::chrono::seconds{59});
   CHECK(lines.size() == 1);
   pass(std::chrono::seconds{2});
   REQUIRE(lines.size() == 2);
-  CHECK(lines.back().starts_with("queue 'a?b': 4 messages were dropped"));
+  CHECK(lines.back().starts_with("MQTT client 'a?b': 4 messages were dropped"));
 
   lines.clear();
   for (int i = 0; i < 1000; ++i)

@@ -195,6 +195,7 @@ TEST_CASE("dead letters are erased by one batch, whatever the limit", "[mailbox]
   for (std::uint64_t n = 1; n <= 50; n += 2) {
     const std::vector<sequence_range> one{{{n}, {n}}};
     d.box.reject(bob, one, d.out);
+    d.box.on_dead_letter_routed({n}, d.out);
   }
   const auto batch = d.box.take_batch({.count_max = 5});
   CHECK(batch.moves);

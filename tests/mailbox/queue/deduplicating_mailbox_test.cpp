@@ -164,6 +164,7 @@ TEST_CASE("a dead letter's duplicates are told when its copy is written", "[mail
   const std::vector<sequence_range> all{{*at, *at}};
   b.m.reject(carla, all, b.out);
   CHECK(b.out.dead_letters.size() == 1);
+  b.m.on_dead_letter_routed(*at, b.out);
   CHECK(b.told().empty());
   auto batch = b.m.take_batch();
   CHECK(batch.moves);

@@ -2,6 +2,7 @@
 #include "mailbox/queue/mailbox.hpp"
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -126,6 +127,7 @@ TEST_CASE("a message beyond its limit goes without anybody who could take it [49
   REQUIRE(d.fx.dead_letters.size() == 1);
   CHECK(d.fx.dead_letters.front().at == sequence{1});
   CHECK(d.box->ready_count() == 2);
+  d.box->on_dead_letter_routed({1}, d.fx);
   const auto written = d.write();
   CHECK(written == counts{{{1}}});
 }
@@ -174,6 +176,58 @@ TEST_CASE("a purge takes what is known of failures with it [49]", "[mailbox]") {
   CHECK(d.write() == counts{{{1}, 1, 1, true}, {{3}}});
   d.box->acknowledge(one, desk::at(1), d.fx);
   CHECK(d.write() == counts{{{1}}});
+}
+
+TEST_CASE("after a crash, only the first delivery of a consumer can fail by the next crash [49]",
+          "[mailbox]") {
+  desk d{3};
+  d.box->add_consumer({.id = one, .credit = 10'000});
+  REQUIRE(d.dispatch().size() == 3);
+  CHECK(d.write() == counts{{{1}, 0, 0, true}});
+}
+
+TEST_CASE("messages that were only prefetched do not use up their limit [49]", "[mailbox]") {
+  auto rules = limited(2);
+  rules.quorum = GENERATE(false, true);
+  const int how = GENERATE(0, 1, 2);
+  desk d{0, {}, rules};
+  std::vector<arrival> arrivals{{a_message(), {1}, 1}, {a_message(), {1}, 2}, {a_message(), {1}, 3}};
+  d.box->publish(arrivals, d.fx);
+  const sequence_set all{{{1}, {3}}};
+  const std::vector<sequence_range> behind{{{2}, {3}}};
+  for (std::uint16_t round = 0; round < 3; ++round) {
+    d.box->add_consumer({.id = one, .credit = 10'000});
+    const auto got = d.dispatch();
+    REQUIRE(got.size() == 3);
+    CHECK(got.back().attempts == round);  // Clients are told of all failures.
+    if (how == 1) {                       // as a link of AMQP 1.0 that fails
+      d.box->cancel_consumer(one);
+      d.box->fail(one, all.ranges(), d.fx, 0);
+    } else if (how == 2) {  // as a consumer that gives back all before it stops
+      d.box->fail(one, desk::at(1), d.fx, 0);
+      if (round == 2) d.box->cancel_consumer(one);
+      d.box->fail(one, behind, d.fx, 0);
+    }
+    d.box->release(one, all, d.fx, 0);
+  }
+  REQUIRE(d.fx.dead_letters.size() == 1);
+  CHECK(d.fx.dead_letters.front().at == sequence{1});
+  CHECK(d.box->ready_count() == 2);
+  d.box->on_dead_letter_routed({1}, d.fx);
+  CHECK(d.write() == counts{{{2}, 1, 3}, {{3}, 1, 3}});
+}
+
+TEST_CASE("a consumer that goes on is excused for no failure [49]", "[mailbox]") {
+  desk d{0};
+  std::vector<arrival> arrivals{{a_message(), {1}, 1}, {a_message(), {1}, 2}};
+  d.box->publish(arrivals, d.fx);
+  d.box->add_consumer({.id = one, .credit = 10'000});
+  for (int round = 0; round < 3; ++round) {
+    REQUIRE(d.dispatch().back().at == sequence{2});
+    d.box->fail(one, desk::at(2), d.fx, 0);
+  }
+  REQUIRE(d.fx.dead_letters.size() == 1);
+  CHECK(d.fx.dead_letters.front().at == sequence{2});
 }
 
 }  // namespace failed_deliveries_test

@@ -245,6 +245,7 @@ private:
       const auto is_too_much = [&] {
         if (!refusing()) return false;
         if (!settings_.rules.quorum) return too_many(1, m.size);
+        if (!settings_.rules.at_least_once) return too_many(0, 0, refuses_ ? 0.8 : 1);
         std::uint64_t size = 0;
         for (const auto at : dead_here_) size += messages_.at(at).size;
         return too_many(dead_here_.size(), size, refuses_ ? 0.8 : 1);
@@ -452,7 +453,7 @@ private:
   // What the owner of the mailbox does with a dead letter that waits.
   void try_to_route(const dying& d) {
     auto& m = messages_.at(d.at);
-    if (!always_a_way_ && chance(50)) {
+    if (settings_.rules.at_least_once && !always_a_way_ && chance(50)) {
       m.due = now_ + dead_letter_retry.count();
       aside_.insert({m.due, d.at});
       box_->on_dead_letter_unroutable(d.at, now_);
@@ -605,21 +606,14 @@ private:
   }
 
   void die(sequence at, death_reason why) {
-    if (!settings_.rules.dead_letter_exchange) return end(at);
+    if (!settings_.rules.dead_letter_exchange && why != death_reason::delivery_limit) return end(at);
     auto& m = messages_.at(at);
-    if (settings_.rules.at_least_once) {
-      m.where = whereabouts::aside;
-      m.dying = true;
-      m.due = 0;
-      m.why = why;
-      dead_here_.insert(at);
-      deaths_.push_back({at, m.tag, why, m.attempts, true});
-      return;
-    }
-    m.where = whereabouts::gone;
-    m.dead = true;
-    deaths_.push_back({at, m.tag, why, m.attempts});
-    if (m.persistent && m.journal == kept::unsent) moved_.push_back(at);
+    m.where = whereabouts::aside;
+    m.dying = true;
+    m.due = 0;
+    m.why = why;
+    dead_here_.insert(at);
+    deaths_.push_back({at, m.tag, why, m.attempts, true});
   }
 
   bool load() {
@@ -1318,7 +1312,7 @@ private:
       must(got.at == expected.at && got.why == expected.why,
            "dead letters come in order, each with its reason");
       must(got.failures == expected.failures, "a dead letter says how many deliveries failed");
-      must(got.waits == expected.waits, "a dead letter waits where it has to");
+      must(got.waits() == expected.waits, "a dead letter waits where it has to");
       must(got.message || present(got.at), "a dead letter can be read");
       must(tag_of(got.message ? *got.message : *store_.at(got.at).message) == expected.tag,
            "a dead letter has the body that was published");

@@ -141,6 +141,7 @@ TEST_CASE("annotations are merged, written, and forgotten with their message", "
   CHECK_FALSE(written.empty());
   q.box.reject(one, only(1), q.fx);
   CHECK(q.fx.dead_letters.at(0).annotations == written.annotations);
+  q.box.on_dead_letter_routed({1}, q.fx);
   CHECK(q.write().at(0).is_nothing());
 }
 

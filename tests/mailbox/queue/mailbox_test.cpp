@@ -1,4 +1,5 @@
 #include "mailbox/queue/mailbox.hpp"
+#include "mailbox/queue/rejected_mark.hpp"
 
 #include "mailbox/message/properties.hpp"
 
@@ -106,12 +107,13 @@ public:
     }
     return deliveries();
   }
-  // What died since the last look: "1 expired, 3 maxlen". What is only in the store is read there.
+  // What died since the last look: "1 expired, 3 maxlen". What is only in the store is read there. Each letter finds a way.
   std::string deaths() {
     std::string text;
     for (const auto& d : fx.dead_letters) {
       CHECK((d.message || store.contains(d.at)));
       text += (text.empty() ? "" : ", ") + std::to_string(d.at.value) + " " + std::string{to_string(d.why)};
+      if (d.waits()) box.on_dead_letter_routed(d.at, fx);
     }
     fx.dead_letters.clear();
     return text;
@@ -1001,8 +1003,12 @@ TEST_CASE("a limit of 0 lets a message be delivered once [49]", "[mailbox]") {
   d.publish(2).consumer(alice, 1).dispatch();
   d.settlements();
   d.fail(alice, {{{1}, {1}}});
-  CHECK(d.settlements() == "7:1");
   CHECK(d.dispatch() == "1:2");
+  // Without a dead-letter exchange, it stays until its owner has kept a copy.
+  CHECK(d.box.waiting_dead_count() == 1);
+  CHECK(d.deaths() == "1 delivery_limit");
+  CHECK(d.settlements().empty());
+  CHECK(d.take() == "+2 m");
 }
 
 // --- dead letters -------------------------------------------------------------------------------------------------
@@ -1025,10 +1031,78 @@ TEST_CASE("a rejected message is a dead letter, and gone where there is no excha
   CHECK(plain.take().empty());
 }
 
+TEST_CASE("I8: each message that leaves without an acknowledgement is counted with its reason", "[mailbox]") {
+  desk d{true, 600, {}, {.message_ttl = std::chrono::milliseconds{100}, .length_max = 20}};
+  d.publish(25, 200).commit().consumer(alice, 3).dispatch();
+  d.box.cancel_consumer(alice);
+  d.acknowledge(alice, {{{1}, {1}}}).reject(alice, {{{2}, {2}}});
+  REQUIRE(d.box.may_load());
+  CHECK(d.box.purge(d.fx) == 20);
+  d.give_back(alice, {{{3}, {3}}}).at(100).expire();
+  CHECK(d.box.whole_count() == 0);
+  CHECK(d.box.take_departures() == std::vector<departure_count>{{departure::maxlen, 2},
+                                                                {departure::rejected, 1},
+                                                                {departure::purged, 20},
+                                                                {departure::expired, 1}});
+  CHECK(d.box.take_departures().empty());
+}
+
+TEST_CASE("a marked rejection is a dead letter without an exchange, unless the message has expired",
+          "[mailbox]") {
+  desk d{ttl(100)};
+  d.publish(2).consumer(alice).dispatch();
+  const std::vector<sequence_range> first{{{1}, {1}}}, second{{{2}, {2}}};
+  for (const auto& which : {first, second}) d.box.modify(alice, which, {.due = rejected_mark});
+  d.box.reject(alice, first, d.fx, blame::yes, d.at(99).now);
+  d.box.reject(alice, second, d.fx, blame::yes, d.at(100).now);
+  CHECK(d.deaths() == "1 rejected");
+  CHECK(d.box.whole_count() == 0);
+}
+
+TEST_CASE("a dead letter that waits holds up no other message, and takes no room from them", "[mailbox]") {
+  mailbox_rules rules{.length_max = 1, .on_overflow = mailbox_rules::overflow::reject_publish};
+  rules.quorum = GENERATE(false, true);
+  desk d{with_exchange(rules)};
+  d.consumer(alice, 1);
+  for (std::uint64_t at = 1; at <= 5; ++at) {
+    REQUIRE(d.publish(1).dispatch() == "1:" + std::to_string(at));
+    d.reject(alice, {{{at}, {at}}});
+    d.box.on_dead_letter_unroutable({at}, d.now);
+  }
+  d.fx.dead_letters.clear();
+  d.commit();
+  CHECK(d.store.size() == 5);
+  CHECK(d.at(5000).dispatch().empty());
+  CHECK(d.deaths() == "1 rejected, 2 rejected, 3 rejected, 4 rejected, 5 rejected");
+  d.commit();
+  CHECK(d.store.empty());
+}
+
+TEST_CASE("a full queue makes a dead letter of the dead letter that it is offered", "[mailbox]") {
+  desk d{true, 600, {}, {.length_max = 10, .on_overflow = mailbox_rules::overflow::reject_publish}};
+  const auto letter = copy_envelope(*a_message(200), {.marks = envelope_marks{.dead_lettered = true}});
+  d.publish(10, 200).commit();
+  if (GENERATE(false, true)) {
+    d.publish(letter, publisher_id{});
+  } else {
+    d.store[{11}] = letter;
+    std::vector<loaded_message> offered{{{11}, letter}};
+    d.box.offer(offered, d.fx, d.now);
+  }
+  REQUIRE(d.fx.dead_letters.size() == 1);
+  CHECK(d.fx.dead_letters.front().is_turned_away);
+  d.box.on_dead_letter_unroutable({11}, d.now);
+  CHECK(d.fetch(bob, false) == "2:1");
+  d.publish(1, 200).commit();
+  CHECK(d.consumer(alice).dispatch() == "1:2 1:3 1:4 1:5 1:6 1:7 1:8 1:9 1:10 1:12");
+  CHECK(d.store.contains({11}));
+  CHECK(d.box.waiting_dead_count() == 1);
+}
+
 TEST_CASE("I7: the publisher of a dead letter hears of it when the next batch is stored", "[mailbox]") {
   desk d{with_exchange({})};
   d.publish(2).consumer(alice).dispatch();
-  d.reject(alice, {{{1}, {2}}});
+  d.reject(alice, {{{1}, {2}}}).deaths();
   CHECK(d.settlements().empty());
   CHECK(d.box.has_unsent());
   CHECK(d.take() == "m");
@@ -1043,7 +1117,7 @@ TEST_CASE("I7: the publisher of a dead letter hears of it when the next batch is
     CHECK(d.settlements().empty());
     CHECK(d.take() == "m");
     d.publish(1).dispatch();
-    d.reject(alice, {{{3}, {3}}});
+    d.reject(alice, {{{3}, {3}}}).deaths();
     d.committed();
     CHECK(d.settlements() == "7:1-2");
     CHECK(d.take() == "m");
@@ -1052,7 +1126,7 @@ TEST_CASE("I7: the publisher of a dead letter hears of it when the next batch is
   }
   SECTION("the mailbox goes before") {
     d.publish(1).dispatch();
-    d.reject(alice, {{{3}, {3}}});
+    d.reject(alice, {{{3}, {3}}}).deaths();
     d.box.settle_all(d.fx);
     CHECK(d.settlements() == "7:1-3");
   }
@@ -1065,7 +1139,8 @@ TEST_CASE("I7: a message that dies while it is being written is settled with tha
   desk d{with_exchange({})};
   d.publish(3).consumer(alice).dispatch();
   REQUIRE(d.take() == "+1 +2 +3");
-  d.reject(alice, {{{2}, {2}}}).acknowledge(alice, {{{3}, {3}}});
+  d.reject(alice, {{{2}, {2}}}).deaths();
+  d.acknowledge(alice, {{{3}, {3}}});
   CHECK(d.settlements().empty());
   SECTION("it is stored") {
     d.committed();

@@ -138,7 +138,7 @@ TEST_CASE("a dead letter without a way stays, and comes out again [64]", "[mailb
   REQUIRE(d.deliveries(0) == 1);
   d.box.reject(one, d.first, d.fx);
   REQUIRE(d.fx.dead_letters.size() == 1);
-  CHECK(d.fx.dead_letters.front().waits);
+  CHECK(d.fx.dead_letters.front().waits());
   CHECK(d.box.waiting_dead_count() == 1);
   d.fx.clear();
   d.box.on_dead_letter_unroutable({1}, 0);

@@ -193,7 +193,11 @@ TEST_CASE("rules that change at any time lose no message and double none", "[mai
       d.fx.deliveries.clear();
       refused += d.refused();
       // Every dead letter was in the mailbox, or is one of those that were refused.
-      for (const auto& m : d.fx.dead_letters) gone += m.at.value == 0 ? 0 : 1;
+      for (const auto& m : d.fx.dead_letters) {
+        if (!m.waits()) continue;
+        d.box.on_dead_letter_routed(m.at, d.fx);
+        ++gone;
+      }
       d.fx.dead_letters.clear();
     };
     for (int step = 0; step < 300; ++step) {
