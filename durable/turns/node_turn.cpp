@@ -5,6 +5,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/publishing/publish_path.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/queues/vhost.hpp"
@@ -80,6 +81,21 @@ std::shared_ptr<queue_port> scheduler_for_turn(const node_context& node) {
   if (const auto scheduler = find_scheduler(*vhost)) return node.durable->port_for(*scheduler);
   vhost->post(import_topology{{scheduler_declaration()}, [](const auto&) {}});
   throw turn_postponed{"the exchange '" + std::string{scheduler_exchange} + "' is being declared"};
+}
+
+void keep_in_turn(const raw_turn::parts& turn, const envelope& message) {
+  const auto vhost = turn.node.actors_vhost.lock();
+  if (!vhost) throw turn_error{"the node is stopping"};
+  const auto text = "actor '" + turn.name + "' has published it, and no queue or actor had this name";
+  switch (keep(turn.node, *vhost, turn.writes, turn.sent, message,
+               {keep_reason::no_queue, message.routing_key(), text}, turn.when.now)) {
+    case keep_outcome::kept: return;
+    case keep_outcome::not_yet:
+      throw turn_postponed{"the queue '" + std::string{kept_queue} + "' is being declared"};
+    case keep_outcome::no_room: break;
+  }
+  throw turn_error{"there is no queue '" + std::string{message.routing_key()} + "', and '" +
+                   std::string{kept_queue} + "' has no room for its message: declare the queue"};
 }
 
 }  // namespace
@@ -176,7 +192,7 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
 }
 
-void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
+bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
   // The node's own actors reply with the data of any virtual host. An actor that reads the firehose must not feed it.
   const auto& cause = p_.message.message;
   const bool is_hidden = is_internal_actor(p_.kind.name) || (cause && cause->exchange() == firehose_exchange);
@@ -189,7 +205,7 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
   }
   if (p_.is_unstored || (p_.node.others != nullptr && is_polled_reply(*message, targets))) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
-    return;
+    return true;
   }
   if (targets.empty() && must_exist) throw turn_error{kinds_of(p_.node).why_nowhere(to).text};
   // After a start, those who answer may run before the program has added the kind of those who asked.
@@ -203,6 +219,7 @@ void node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
     targets.assign(1, scheduler_for_turn(p_.node));
   }
   send_to(targets, message, must_exist, to);
+  return !targets.empty();
 }
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
@@ -222,7 +239,7 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
   }
   const auto message = make("", to, m, named);
   const auto known = must_exist ? kinds_of(p_.node).check_type(to, m.type) : result<void>{};
-  if (known) return deliver(message, must_exist, to);
+  if (known) return (void)deliver(message, must_exist, to);
   const auto receiver = kinds_of(p_.node).find_kind(kind_in_name(to));
   const bool is_reply = with.correlation.starts_with(requests::question_start) &&
                         !with.correlation.starts_with(question_prefix(p_.mailbox));
@@ -248,14 +265,15 @@ void node_turn::publish_raw(std::string_view exchange, std::string_view key, con
   if (p_.where.find_exchange(exchange) == nullptr) {
     throw turn_error{"there is no exchange '" + std::string{exchange} + "' to publish to: declare it first"};
   }
-  deliver(make(exchange, key, m, {}), false, key);
+  const auto message = make(exchange, key, m, {});
+  if (!deliver(message, false, key) && is_kept_without_queue(*message)) keep_in_turn(p_, *message);
 }
 
 void node_turn::publish_change_raw(const typed_message& state, const field_table& headers) {
   const extras with{.is_change = true, .headers = &headers};
   const auto& feed = p_.kind.changes.name;
   if (p_.where.find_exchange(feed) != nullptr)
-    return deliver(make(feed, p_.name, state, with), false, p_.name);
+    return (void)deliver(make(feed, p_.name, state, with), false, p_.name);
   if (p_.where.find_queue(feed) == nullptr) {
     throw turn_error{"the kind '" + p_.kind.name + "' sends its changes to '" + feed +
                      "', which is neither an exchange nor a queue: declare it"};

@@ -84,7 +84,8 @@ private:
 
   [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
                                   const extras& with) const;
-  void deliver(envelope_ptr message, bool must_exist, std::string_view to);
+  // Returns false if the message would be stored, and has no receiver.
+  bool deliver(envelope_ptr message, bool must_exist, std::string_view to);
   void write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                       std::chrono::milliseconds period);
 
