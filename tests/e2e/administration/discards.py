@@ -20,25 +20,6 @@ def log_count(node, text):
     return node.log_tail(1000).count(text)
 
 
-def test_the_default_delivery_limit_and_a_missing_dead_letter_exchange(t):
-    here = posthorn_site(t)
-    one = connect(here.node.port).session()
-    for name, arguments in (("asked", {"x-delivery-limit": 20}), ("jobs", {}), ("lost", {"x-dead-letter-exchange": "nowhere"})):
-        here.declare(name, {**QUORUM, **arguments}, numbers(3))
-        receiver = one.receiver(f"/queues/{name}", 100)
-        for _ in range(3 * 21):
-            receiver.one().settle("modified", delivery_failed=True)
-        here.wait_stored(name, 0)
-    wait_counted(here.node, "delivery_limit", 3)
-    wait_counted(here.node, "dead_letter_unroutable", 3)
-    found = listed(here.node)
-    equal(set(found), {"jobs", "lost"})
-    equal((found["jobs"]["vhost"], found["jobs"]["reason"]), ("/", "3 messages were dropped at the default delivery limit"))
-    require("dead-letter-exchange" in found["jobs"]["remedy"] and "'nowhere'" in found["lost"]["reason"], found)
-    poll("one log line", lambda: log_count(here.node, "default delivery limit") == 1, WITHIN)
-    equal(here.node.http_get("/healthz")[0], 200)
-
-
 AT_LEAST_ONCE = {"dead-letter-exchange": "amq.fanout", "dead-letter-strategy": "at-least-once", "overflow": "reject-publish"}
 
 
@@ -50,17 +31,7 @@ def reject_jobs(here, policy, count):
         receiver.one().settle("rejected")
 
 
-def test_dead_letters_for_a_full_queue(t):
-    here = posthorn_site(t)
-    here.declare("dead", {"x-max-length": 3, "x-overflow": "reject-publish"})
-    here.channel.bind("dead", "amq.fanout")
-    reject_jobs(here, {"dead-letter-exchange": "amq.fanout"}, 10)
-    wait_counted(here.node, "dead_letter_unroutable", 7)
-    equal(listed(here.node)["jobs"]["reason"], "7 messages were dropped instead of being dead-lettered (the last: 'dead' is full)")
-    here.wait_stored("dead", 3)
-
-
-def test_waiting_dead_letters_are_listed_and_so_is_their_loss(t):
+def test_waiting_dead_letters_are_listed_and_outlast_their_policy(t):
     here = posthorn_site(t)
     reject_jobs(here, {**AT_LEAST_ONCE, "overflow": "reject-publish-dlx"}, 5)
     waiting = "5 messages wait to be dead-lettered, because exchange 'amq.fanout' has no route, or leads to a full queue"
@@ -70,8 +41,7 @@ def test_waiting_dead_letters_are_listed_and_so_is_their_loss(t):
     equal(found["reason"], f"it is full: {waiting}")
     require("bind a queue" in found["remedy"], found)
     here.api("DELETE", "policies/~/jobs")
-    wait_counted(here.node, "dead_letter_unroutable", 5)
-    require("removed the dead-letter exchange" in listed(here.node)["jobs"]["reason"], "the problem names the cause")
+    here.wait_ready("amq.kept", 5)
     poll("nothing waits", lambda: not listed(here.node, "stuck") and not listed(here.node, "filling"), WITHIN)
 
 

@@ -4,6 +4,7 @@ import json
 
 from applications import GUEST, WITHIN, add_user, call, count_of, request, start_booking, theatre, wait_for_run
 from harness import closes, equal, poll, require
+from link_stage import site
 
 STRICT = {"POSTHORN_ACCESS_STRICT_SENDS": "true"}
 DEFAULT = r"^amq\.default$"
@@ -90,6 +91,14 @@ def with_detour(node):
     return channel_of(node, "sender")
 
 
+def wait_forbidden_letter(node, key):
+    kept = site(None, node)
+    poll("the letter is kept", lambda: "amq.kept" in kept.names("queues"), WITHIN)
+    kept.wait_stored("amq.kept", 1)
+    text = node.connect().channel().get("amq.kept").properties["headers"]["x-last-death-text"]
+    equal(text, f"expired, and routing key '{key}' needs write permission")
+
+
 def test_a_dead_letter_cannot_record_a_reply_under_a_private_key(t):
     node = with_mailer(t)
     sender, key = with_detour(node), "posthorn.private." + hashlib.sha256(b"3:appk").hexdigest()
@@ -105,7 +114,7 @@ def test_a_dead_letter_does_not_bypass_strict_sends(t):
         send(sender, to, "Add", exchange="amq.fanout")
     take(sender)
     equal(count_of(node, "a"), 0)
-    require('posthorn_discards_total{cause="dead_letter_forbidden"} 1' in node.http_get("/metrics", WITHIN)[1], "it is counted")
+    wait_forbidden_letter(node, "counter/a")
 
 
 def test_the_node_advises_strict_sends(t):

@@ -3,11 +3,10 @@ import amqp10_raw
 import mqtt_stage
 import stomp_clients
 from applications import GUEST, call, refused, request
-from discards import wait_counted
 from harness import closes, equal, poll, require
 from kafka_stage import one_node
 from mqtt_raw import will_of
-from send_rights import channel_of, denied, send
+from send_rights import channel_of, denied, send, wait_forbidden_letter
 from subscriptions import RECORDS, deploy, expect_turns, on, publish, shop
 from worker_client import actor, body, caller, connection, manifest, worker, workflow
 
@@ -75,7 +74,7 @@ def test_indirect_sends_need_write_on_the_actor(t):
     mailer.queue("mail", durable=True, arguments=detour)
     mailer.bind("mail", "amq.fanout")
     send(mailer, "stock/a", "add", exchange="amq.fanout")
-    wait_counted(node, "dead_letter_forbidden", 1)
+    wait_forbidden_letter(node, "stock/a")
     send(mailer, "stock/a", "add", correlation_id="ask-1-1-0")
     publish(mailer, "in.a", 1)
     expect_turns(t, node, "add 1")

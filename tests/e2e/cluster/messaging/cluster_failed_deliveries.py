@@ -1,6 +1,7 @@
 """The ways in which a delivery comes back, and which of them fail it: the table in docs/broker/queues.md#failed-deliveries.
 
-In each case a client gets three messages. Their queue has a delivery limit of 0, so the failed ones become dead letters.
+In each case a client gets three messages. Their queue has a delivery limit of 0, so the failed ones become dead letters,
+unless they were only prefetched.
 """
 import amqp10_raw
 import mqtt_raw
@@ -220,9 +221,9 @@ CASES = [
     ((amqp10,), "detaches", NONE),
     ((amqp10,), "ends_session", NONE),
     ((amqp10,), "closes", NONE),
-    ((amqp10,), "fails_link", ALL),
-    ((amqp10,), "fails_session", ALL),
-    ((*TRANSACTED, mqtt), "drop", ALL),
+    ((amqp10,), "fails_link", OLDEST),
+    ((amqp10,), "fails_session", OLDEST),
+    ((*TRANSACTED, mqtt), "drop", OLDEST),
     ((zeromq,), "drop", OLDEST),  # A REP socket gets one message at a time.
     (TRANSACTED, "commits_to full", NONE),
     (TRANSACTED, "commits_to down", NONE),
