@@ -45,7 +45,7 @@ def traffic(run: Run) -> Sample:
     """Runs `posthorn bench` for a fixed time. The CPU time includes connecting and declaring."""
     broker, options = run.broker, run.options
     if broker.cluster:
-        replicas.declare(broker.cluster, QUEUE, broker.node)
+        replicas.declare(broker.cluster, QUEUE, broker.node, {} if broker.queue_type == "classic" else None)
         options = [*options, "--name", NAME, "--keep"]
     if broker.queue_type != "classic":
         options = [*options, "--queue-type", broker.queue_type]
@@ -164,6 +164,8 @@ CASES = {
     "cpu-topic": Case("CPU time per delivery, a topic into 1,000 queues", measure=functools.partial(cpu_of, loads.topic_fan_out),
                       skips_peer=True),
     "replicated": Case("a quorum queue on three nodes, 1 KiB", "--size 1024 --confirm 1000", launch=launcher.replicated),
+    "replicated-classic": Case("a classic queue on three nodes, 1 KiB", "--size 1024 --confirm 1000",
+                               launch=functools.partial(launcher.replicated, queue_type="classic"), skips_old=True, skips_peer=True),
     "replicated-links": Case("the same with link threads, as on four or more cores", "--size 1024 --confirm 1000",
                              launch=functools.partial(launcher.replicated, options=("--threads-links", "2")), skips_old=True),
     "replicated-latency": Case("a quorum queue on three nodes at 1,000/s", "--size 1024 --rate 1000 --ack-every 1",

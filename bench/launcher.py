@@ -145,11 +145,11 @@ def linked(posthornd: str, posthorn: str) -> Iterator[Broker]:
 
 
 @contextlib.contextmanager
-def replicated(posthornd: str, posthorn: str, options: Sequence[str] = ()) -> Iterator[Broker]:
+def replicated(posthornd: str, posthorn: str, options: Sequence[str] = (), queue_type: str = "quorum") -> Iterator[Broker]:
     """Yields a cluster of three nodes."""
     with scenario(posthornd) as context:
         cluster = cluster_harness.cluster(context, 3, options)
-        yield Broker(cluster[0], [each.process.pid for each in cluster], posthorn, "quorum", cluster=cluster)
+        yield Broker(cluster[0], [each.process.pid for each in cluster], posthorn, queue_type, cluster=cluster)
 
 
 def peer(port: int, pids: Sequence[int], posthorn: str) -> Broker:

@@ -34,7 +34,7 @@ LONG_CASE_FACTOR = 8
 # Longer experiments, each with options and a report of its own. Each is the script of that name in this folder.
 STUDIES = ("compare", "versions", "instructions", "steps", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
            "answers_under_load", "protocols", "shovel", "topics", "encrypted", "quiet", "calls", "workers", "commits", "regions", "backlog",
-           "three_nodes", "beside", "live_updates")
+           "three_nodes", "beside", "live_updates", "conversion")
 
 
 class TimeLimitExceeded(Exception):

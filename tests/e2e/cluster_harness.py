@@ -9,6 +9,7 @@
 
 With `relayed=True`, nodes reach each other through relays.py: `group.relays.cut(mq1, mq2, "swallow", one_way=True)`,
 `group.relays.isolate(mq1)`, `group.relays.mend()`. The nodes bridge a cut link through a third node only with `bridges=True`.
+Durable classic queues are replicated. A test about queues on one node names them with a pattern, as in `one_replica=".*"`.
 All ends with the test, and a failure prints the end of every node's log.
 """
 import base64
@@ -100,6 +101,11 @@ class member(harness.node):
                                f"http://127.0.0.1:{self.http_port}", *arguments], capture_output=True, text=True,
                               timeout=timeout, check=False)
 
+    def keep_on_one_node(self, pattern, vhost="%2F"):
+        """Sets the policy by which these classic queues are not replicated. Any other policy that matches a queue overrides it."""
+        policy = {"pattern": pattern, "apply-to": "classic_queues", "priority": -1, "definition": {"ha-mode": "exactly", "ha-params": 1}}
+        self.api("PUT", f"policies/{vhost}/one-replica", policy, 201)
+
     def sees(self, other):
         return any(each["name"] == other.name and each["running"] for each in self.api("GET", "cluster")["nodes"])
 
@@ -131,13 +137,13 @@ class cluster:
     member_type = member
 
     def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster", listeners=(),
-                 bridges=False):
+                 bridges=False, one_replica=None):
         if t.suite.peer:
             raise skip("needs nodes of its own")
         self.t, self.directory, self.nodes = t, os.path.join(t.directory, label), []
         self.options = [*options, *(["--cluster-down-after", f"{round(down_after * 1000)}ms"] if down_after else [])]
         self.environment, self.secret_file = environment, write_secret(self.directory)
-        self.listeners, self.bridges = listeners, bridges
+        self.listeners, self.bridges, self.one_replica = listeners, bridges, one_replica
         self.relays = relays(t.random.random()) if relayed else None
         if relayed:
             t.on_exit(self.relays.close)
@@ -174,7 +180,11 @@ class cluster:
         for each in self.nodes:
             if not each.is_running():
                 each.spawn()
-        return self.wait_formed(self.nodes)
+        view = self.wait_formed(self.nodes)
+        if self.one_replica:
+            self.nodes[0].keep_on_one_node(self.one_replica)
+            self.one_replica = None
+        return view
 
     def wait_formed(self, nodes=None, timeout=FORMED_WITHIN):
         """Waits until these nodes (all that run) are ready, see each other and no other, and agree on members and leader."""

@@ -25,7 +25,7 @@ def is_active(receiver):
 
 def test_proxies_pass_on_credit_that_is_lowered_and_reasons(t):
     """[amqp10 2] [amqp10 5] [amqp10 6]"""
-    owner, other, _ = group = cluster(t, 3)
+    owner, other, _ = group = cluster(t, 3, one_replica=".*")
     one = connect(other.port).session()
     for name, queue in (("a", classic(owner, "a", **FULL)), ("b", fill(one, replicated(group, "b", **FULL), [b"fills it"]))):
         equal(one.sender(queue).send(b"too many").error.info, {"queue": name, "reason": "maxlen"})

@@ -9,7 +9,7 @@ from harness import equal
 
 def test_a_subscription_keeps_its_one_consumer_through_a_failover(t):
     """[amqp10 10] [amqp10 14]"""
-    group = cluster(t, 3)
+    group = cluster(t, 3, one_replica="^classic$")
     mq1, mq2, mq3 = group
     queue = "/queues/" + replicas.declare(group, "amqp10-durable-shop:s", mq1)
     one, twin = session_of(mq2, container_id="shop"), session_of(mq3, container_id="shop")

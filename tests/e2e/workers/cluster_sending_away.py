@@ -72,7 +72,7 @@ def test_workers_and_clients_leave_a_node_whose_disk_hangs(t):
 
 
 def test_a_node_without_a_majority_keeps_those_that_it_can_serve(t):
-    nodes = cluster(t, 5, relayed=True, down_after=2, options=("--cluster-spread", "false"))
+    nodes = cluster(t, 5, relayed=True, down_after=2, options=("--cluster-spread", "false"), one_replica="^far$")
     worker(t, nodes[0], ACCOUNTS).close()
     shard = poll("the shard has three replicas", lambda: [one for one in nodes[0].api("GET", "actors/shards")
                                                           if sum(replica["votes"] for replica in one["replicas"]) == 3], WITHIN)[0]

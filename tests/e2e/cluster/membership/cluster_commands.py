@@ -114,7 +114,7 @@ def test_a_join_without_a_majority_waits_and_can_be_taken_back(t):
 
 
 def test_a_leader_leaves_keeps_its_users_stays_out_and_can_come_back(t):
-    group = cluster(t, 3)
+    group = cluster(t, 3, one_replica=".*")
     node = group.leader()
     others = [each for each in group if each is not node]
     declare("kept", others[0], node)

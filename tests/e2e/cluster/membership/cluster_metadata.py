@@ -16,7 +16,7 @@ def has_lease(node):
 
 
 def test_a_node_that_was_frozen_routes_by_what_was_declared_meanwhile(t):
-    mq1, _, mq3 = cluster(t)
+    mq1, _, mq3 = cluster(t, one_replica=".*")
     channel, late = open_channel(t, mq1), confirming(open_channel(t, mq3))
     late.queue("local", durable=True)
     for turn in range(t.rounds(1)):
@@ -33,7 +33,7 @@ def test_a_node_that_was_frozen_routes_by_what_was_declared_meanwhile(t):
 
 
 def test_a_node_without_a_lease_rejects_what_it_cannot_route(t):
-    mq1, _, mq3 = group = cluster(t, relayed=True)
+    mq1, _, mq3 = group = cluster(t, relayed=True, one_replica=".*")
     alone, transaction = open_channel(t, mq3), open_channel(t, mq3)
     alone.queue("local", durable=True)
     transaction.call("tx.select")

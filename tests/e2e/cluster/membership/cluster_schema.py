@@ -118,11 +118,11 @@ def catches_up(t, group, leave, come_back, changes):
 
 
 def test_a_node_that_was_down_catches_up(t):
-    catches_up(t, cluster(t, down_after=2), lambda node: node.kill(), lambda node: node.start(), 10)
+    catches_up(t, cluster(t, down_after=2, one_replica=".*"), lambda node: node.kill(), lambda node: node.start(), 10)
 
 
 def test_a_node_that_is_far_behind_catches_up_by_a_snapshot(t):
-    group = cluster(t, down_after=2)
+    group = cluster(t, down_after=2, one_replica=".*")
     catches_up(t, group, lambda node: node.freeze(), lambda node: node.thaw(), BEYOND_THE_LOG)
     require("metadata from a snapshot" in group[2].log(), "it has got a snapshot")
     group[2].restart()
@@ -130,7 +130,7 @@ def test_a_node_that_is_far_behind_catches_up_by_a_snapshot(t):
 
 
 def test_a_node_with_a_full_disk_holds_nobody_up_and_follows_later(t):
-    mq1, _, mq3 = group = cluster(t, start=False)
+    mq1, _, mq3 = group = cluster(t, start=False, one_replica=".*")
     mount(t, mq3, "tmpfs", 32)
     # Only the store's disk fills: the cluster's log lies on another.
     os.makedirs(mq3.data_dir + "-log")
@@ -149,7 +149,7 @@ def test_a_node_with_a_full_disk_holds_nobody_up_and_follows_later(t):
 
 
 def test_a_minority_serves_its_queues_and_changes_nothing(t):
-    mq1, mq2, mq3 = group = cluster(t, down_after=2)
+    mq1, mq2, mq3 = group = cluster(t, down_after=2, one_replica=".*")
     channel, leaver = open_channel(t, mq1), open_channel(t, mq1)
     channel.queue("local", durable=True)
     channel.bind("local", "amq.fanout")
@@ -177,7 +177,7 @@ def test_a_minority_serves_its_queues_and_changes_nothing(t):
 
 
 def test_a_node_that_starts_without_a_majority_serves_what_its_store_has(t):
-    group = cluster(t)
+    group = cluster(t, one_replica=".*")
     channel = open_channel(t, group[1])
     channel.queue("local", durable=True)
     publish(channel, "local", b"before", delivery_mode=2)
@@ -196,7 +196,7 @@ def test_a_node_that_starts_without_a_majority_serves_what_its_store_has(t):
 
 
 def test_no_declaration_that_was_answered_is_lost_by_a_kill(t):
-    group = cluster(t, down_after=2)
+    group = cluster(t, down_after=2, one_replica=".*")
     answered = []
 
     def declare(channel, stem):
@@ -247,7 +247,7 @@ def test_what_is_transient_goes_with_its_incarnation(t):
 
 
 def with_a_queue_on_the_third(t):
-    group = cluster(t, down_after=2)
+    group = cluster(t, down_after=2, one_replica=".*")
     channel = open_channel(t, group[2])
     channel.queue("q", durable=True)
     channel.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
@@ -284,7 +284,7 @@ def test_the_queues_of_a_wiped_node_come_back_empty(t):
 
 
 def test_queues_are_spread_and_a_deleted_one_comes_back_at_its_home(t):
-    group = cluster(t)
+    group = cluster(t, one_replica=".*")
     channel = open_channel(t, group[1])
     for name in "abcdef":
         channel.queue(name, durable=True, arguments=BALANCED)

@@ -10,7 +10,7 @@ from injection import injector, not_yet_healthy, storm
 
 
 def faulty_cluster(t):
-    group = cluster(t, 3, start=False)
+    group = cluster(t, 3, start=False, one_replica=".*")
     injectors = [injector(t, each) for each in group]
     group.start()
     replicas.wait_whole(group)

@@ -263,7 +263,7 @@ def wrong_cases(group, channel, cases):
 
 def test_only_what_a_message_may_have_caused_counts_against_it(t):
     """The queues are on the first node, and the clients on the second."""
-    group = cluster(t, down_after=2, start=False)
+    group = cluster(t, down_after=2, start=False, one_replica=".*")
     group.zmtp_ports = {"quorum": free_port(), "classic": free_port()}
     group[1].options = [*group[1].options, *(f"--zmtp=127.0.0.1:{port}?queue={queue}" for queue, port in group.zmtp_ports.items())]
     group.start()

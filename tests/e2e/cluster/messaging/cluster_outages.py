@@ -14,7 +14,7 @@ def marks(messages):
 
 def home_goes_down(t, silence, end, back):
     """After `silence` no answer of the home comes; `end` finishes it off, and `back` lets it return. Each gets the cluster."""
-    front, home, third = group = cluster(t, down_after=DOWN_AFTER, relayed=True)
+    front, home, third = group = cluster(t, down_after=DOWN_AFTER, relayed=True, one_replica=".*")
     declare("far", home, front)
     declare("other", third, front)
     consumer, publisher, question = open_channel(t, front), confirming(open_channel(t, front)), open_channel(t, front)
@@ -98,7 +98,7 @@ def test_outages_under_load_lose_nothing_that_was_confirmed(t):
 
 
 def test_an_answer_from_before_an_outage_takes_nothing_and_commits_nothing(t):
-    front, home, _ = cluster(t, down_after=DOWN_AFTER)
+    front, home, _ = cluster(t, down_after=DOWN_AFTER, one_replica=".*")
     declare("work", home, front)
     plain, early, late = asker(t, front), asker(t, front), asker(t, front)
     publish(open_channel(t, front), "work", b"1", b"2", b"3", delivery_mode=2)
@@ -119,7 +119,7 @@ def test_an_answer_from_before_an_outage_takes_nothing_and_commits_nothing(t):
 
 
 def test_what_the_clients_of_a_killed_node_held_comes_again(t):
-    front, home, third = cluster(t, down_after=DOWN_AFTER)
+    front, home, third = cluster(t, down_after=DOWN_AFTER, one_replica=".*")
     declare("work", home, front, third)
     doomed, heir = open_channel(t, front), open_channel(t, third)
     publish(heir, "work", b"acknowledged", b"fetched", b"held 1", b"held 2", b"waiting", delivery_mode=2)
@@ -139,7 +139,7 @@ def test_what_the_clients_of_a_killed_node_held_comes_again(t):
 
 
 def test_a_node_that_is_cut_off_serves_its_own_queues(t):
-    lonely, other, _ = group = cluster(t, down_after=DOWN_AFTER, relayed=True)
+    lonely, other, _ = group = cluster(t, down_after=DOWN_AFTER, relayed=True, one_replica=".*")
     busy = flow(t, lonely, declare("own", lonely, other))
     go_on(busy)
     group.relays.isolate(lonely)

@@ -155,7 +155,7 @@ def test_a_queue_that_is_slow_to_count_gets_no_more_than_its_limit(t):
     """The outbox asks again before the queue has seen its last parcel, and before a new leader has counted the store."""
     if not t.suite.options.faulty_node:
         raise skip("no --faulty-node given")
-    one, two, three = group = cluster(t, environment={"POSTHORN_FAULT": "slow_counts"}, start=False)
+    one, two, three = group = cluster(t, environment={"POSTHORN_FAULT": "slow_counts"}, start=False, one_replica=".*")
     for each in group:
         each.binary = t.suite.options.faulty_node
     group.start()
@@ -186,7 +186,7 @@ def outbox_problems(node):
 
 def test_what_waits_for_a_queue_follows_it_to_a_replaced_node(t):
     """In the long form, one of the senders is down during the replacement, and learns of it by comparing."""
-    one, two, three = group = cluster(t, down_after=2, environment={"POSTHORN_CLUSTER_SPREAD": "false"})
+    one, two, three = group = cluster(t, down_after=2, environment={"POSTHORN_CLUSTER_SPREAD": "false"}, one_replica=".*")
     sources = [("classic", one, {}), ("quorum", one, QUORUM), ("absent", two, {})]
     for name, home, kind in sources:
         declare(f"from-{name}", three, home)

@@ -9,7 +9,7 @@ REPLY_TO = "amq.rabbitmq.reply-to"
 
 def stage(t, **arguments):
     """Returns a cluster, and a channel on each of its nodes."""
-    group = cluster(t, **arguments)
+    group = cluster(t, one_replica=".*", **arguments)
     return group, [open_channel(t, node) for node in group]
 
 

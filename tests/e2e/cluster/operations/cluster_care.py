@@ -59,7 +59,7 @@ def refusal_of_client(node):
 
 
 def test_a_drained_node_leads_nothing_and_gets_nothing_new(t):
-    group = formed(t)
+    group = formed(t, one_replica=".*")
     drained = group.leader()
     other, third = (each for each in group if each is not drained)
     declare(group, "tasks", drained)
@@ -233,7 +233,7 @@ def test_replicas_keep_to_zones_and_those_of_a_forgotten_node_are_made_elsewhere
 
 
 def test_replicas_are_added_and_removed_by_hand(t):
-    mq1, mq2, mq3 = group = formed(t, options=["--cluster-groups-per-node", "1"])
+    mq1, mq2, mq3 = group = formed(t, options=["--cluster-groups-per-node", "1"], one_replica=".*")
     declare(group, "tasks", mq1)
     channel = mq2.connect().channel()
     fill(channel, "tasks", 20)

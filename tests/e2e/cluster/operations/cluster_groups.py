@@ -59,7 +59,7 @@ def test_figures_follow_the_leader(t):
 
 
 def test_a_lead_is_handed_over_or_the_answer_says_why_not(t):
-    mq1, mq2, mq3 = formed(t)
+    mq1, mq2, mq3 = formed(t, one_replica=".*")
     replicated_on(mq1, "work")
     declare_on(mq1, "plain")
     declare_on(mq1, "single", {**QUORUM, "x-quorum-initial-group-size": 1})
@@ -108,7 +108,7 @@ def test_a_hand_over_waits_for_a_slow_successor_but_not_for_ever(t):
 
 def test_a_restarted_node_does_not_use_a_trash_id_again(t):
     """The entries are at the queue's leader, so the restarted node cannot learn their ids from its own."""
-    mq1, mq2, _ = group = formed(t)
+    mq1, mq2, _ = group = formed(t, one_replica=".*")
     replicated_on(mq1, "work")
 
     def trash_id(queue):
@@ -208,7 +208,7 @@ def test_failed_deliveries_count_on_and_a_new_leader_adds_none(t):
 
 
 def test_missing_replicas_are_a_problem_and_a_forgotten_node_loses_no_replicated_queue(t):
-    mq1, mq2, mq3 = group = formed(t, down_after=2)
+    mq1, mq2, mq3 = group = formed(t, down_after=2, one_replica=".*")
     replicated_on(mq3, "work")
     declare_on(mq3, "plain")
     fill(mq1.connect().channel(), "work", 2)

@@ -77,7 +77,7 @@ def test_every_node_tells_the_same_of_the_members(t):
 
 
 def test_figures_of_other_nodes_are_fresh_and_count_once(t):
-    mq1, _, mq3 = group = formed(t)
+    mq1, _, mq3 = group = formed(t, one_replica=".*")
     mq1.api("PUT", "queues/%2F/far", {"durable": True, "node": "mq2"}, 201)
     mq1.api("PUT", "queues/%2F/nowhere", {"node": "mq9"}, 400)
     declare_on(mq1, "near")
@@ -129,7 +129,7 @@ def test_clients_of_all_nodes_are_listed_and_closed(t):
 
 
 def test_messages_are_seen_and_moved_at_their_home(t):
-    mq1, mq2, mq3 = formed(t)
+    mq1, mq2, mq3 = formed(t, one_replica=".*")
     declare_on(mq2, "from")
     declare_on(mq3, "to")
     fill(mq1.connect().channel(), "from", 5)

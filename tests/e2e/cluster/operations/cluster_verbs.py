@@ -137,7 +137,7 @@ def test_start_app_refuses_settings_that_would_end_the_program(t):
 
 
 def test_reset_takes_a_member_out_and_its_replicated_queues_go_on(t):
-    mq1, mq2, mq3 = formed(t)
+    mq1, mq2, mq3 = formed(t, one_replica=".*")
     replicated_on(mq3, "tasks")
     fill(mq1.connect().channel(), "tasks", 20)
     declare("single", mq3)

@@ -162,7 +162,7 @@ def refused(t, words, *arguments, code=1):
 
 def move(t, count_before, count_after, name="backup"):
     """Returns the nodes on which a backup under load was restored."""
-    old = cluster(t, count_before)
+    old = cluster(t, count_before, one_replica=".*")
     busy = shop(t, old)
     confirmed = busy.go_on(t.rounds(1) * 40)
     made = back_up(t, old[0], name)
@@ -245,7 +245,7 @@ def stranded_counts(node):
 
 def test_what_waits_in_outboxes_is_delivered_by_both_kinds_of_copy(t):
     """The receivers are full, so that dead letters wait between all kinds of queues."""
-    one, two, _ = group = cluster(t)
+    one, two, _ = group = cluster(t, one_replica=".*")
     kinds = {"classic": {}, "quorum": QUORUM}
     ways = [(source, end) for source in kinds for end in kinds]
     for source, end in ways:
@@ -285,7 +285,7 @@ def test_a_message_that_is_in_its_outbox_and_has_arrived_comes_once(t):
 
 
 def test_nodes_are_down(t):
-    one, two, three = group = cluster(t, down_after=2)
+    one, two, three = group = cluster(t, down_after=2, one_replica=".*")
     publish(open_channel(t, one), declare("replicated", three, one, **QUORUM), b"kept")
     wait_replicated(group)
     three.kill()
@@ -313,7 +313,7 @@ def test_nodes_are_down(t):
 
 
 def test_letters_for_a_queue_that_was_recovered_reach_its_successor(t):
-    _, (survivor, *lost), (other, _) = five_with(t, {"full": {**QUORUM, "x-max-length": 2, "x-overflow": "reject-publish"}})
+    _, (survivor, *lost), (other, _) = five_with(t, {"full": {**QUORUM, "x-max-length": 2, "x-overflow": "reject-publish"}}, one_replica=".*")
     publish(open_channel(t, other), declare("dying", other, **passing_on("full")), *map(body_of, range(10)), delivery_mode=2)
     poll("8 wait", lambda: sum(each["outbox"] for each in other.api("GET", "cluster")["nodes"]) == 8, WITHIN)
     wait_in_step(survivor)

@@ -33,7 +33,8 @@ class site:
         start_following(self.standby)
 
     def new_nodes(self, count, label):
-        made = cluster(self.t, count, self.options, actor_markers.ENVIRONMENT, start=False, label=label, listeners=LISTENERS)
+        made = cluster(self.t, count, self.options, actor_markers.ENVIRONMENT, start=False, label=label, listeners=LISTENERS,
+                       one_replica="^(classic|priority|outbox)")
         for each in made:
             each.binary = ledger_node(self.t)
         return made
@@ -117,7 +118,7 @@ class site:
         for name, feature in REPLICATED.items():
             if name not in EARLY:
                 self.send(name, feature)
-        self.sender("diary.dead").queue(QUORUM)  # The standby would not get the default, a classic queue.
+        self.sender("diary.dead").queue(QUORUM)
         actor_markers.send(self.main[0], self.actor_mark)
         wait_replicated(self.main)
         for name, feature in (UNREPLICATED | TRANSIENT).items():

@@ -86,7 +86,7 @@ def recover(asked, queue, survivor):
 
 
 def test_a_queue_goes_on_from_one_replica_and_the_lost_nodes_are_forgotten(t):
-    _, (survivor, second, third), (other, _) = five_with(t, {"orders": QUORUM, "log": STREAM, "waits": QUORUM})
+    _, (survivor, second, third), (other, _) = five_with(t, {"orders": QUORUM, "log": STREAM, "waits": QUORUM}, one_replica=".*")
     other.api("PUT", "exchanges/%2F/shop", {"type": "fanout", "durable": True}, 201)
     other.api("POST", "bindings/%2F/e/shop/q/orders", {}, 201)
     declare_on(other, "brief", {"x-message-ttl": 0, "x-dead-letter-exchange": "shop"})
@@ -264,7 +264,7 @@ def test_a_kill_in_the_middle_of_a_recovery_loses_nothing(t):
 
 def test_dead_letters_on_their_way_outlive_their_group(t):
     dead_letters = {**QUORUM, "x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
-    _, (survivor, second, third), (other, _) = five_with(t, {"brief": dead_letters})
+    _, (survivor, second, third), (other, _) = five_with(t, {"brief": dead_letters}, one_replica=".*")
     declare_on(other, "dead", {"x-max-length": 1, "x-overflow": "reject-publish"})
     publish(other, "dead", ["fills it"])
     publish(other, "brief", numbers(0, 3))
@@ -283,8 +283,8 @@ def test_dead_letters_on_their_way_outlive_their_group(t):
 
 
 def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
-    mq1, mq2, mq3 = formed(t, down_after=2)
-    mq1.api("PUT", "policies/%2F/free", {"pattern": "", "definition": {"ha-promote-on": "always", "ha-promote-after": 0}}, 201)
+    mq1, mq2, mq3 = formed(t, down_after=2, one_replica=".*")
+    mq1.api("PUT", "policies/%2F/free", {"pattern": "orders", "definition": {"ha-promote-on": "always", "ha-promote-after": 0}}, 201)
     declare_on(mq2, "orders", QUORUM)
     declare_on(mq2, "plain")
     wait_online(mq2, "orders")

@@ -123,7 +123,7 @@ def lose_site_under_load(main, standby, queues):
 
 
 def test_the_main_site_is_lost_under_load_and_the_far_one_takes_over(t):
-    group = cluster(t, 3, relayed=True)
+    group = cluster(t, 3, relayed=True, one_replica=".*")
     main = list(group)
     main[0].api("PUT", "policies/%2F/ha", {"pattern": "^mirrored$", "definition": {"ha-mode": "all"}}, 201)
     queues = [declare(group, "quorum", main[0]), declare(group, "stream", main[1], STREAM), declare(group, "mirrored", main[2], {})]
@@ -167,7 +167,7 @@ def test_the_main_site_is_lost_under_load_and_the_far_one_takes_over(t):
 
 
 def test_a_planned_switch_and_the_way_back_lose_nothing(t):
-    group = cluster(t, 1, relayed=True)
+    group = cluster(t, 1, relayed=True, one_replica=".*")
     home = group[0]
     home.api("PUT", "queues/%2F/orders", {"durable": True, "arguments": QUORUM}, 201)
     home.api("PUT", "queues/%2F/classic", {"durable": True}, 201)
@@ -393,7 +393,7 @@ def test_a_kill_in_the_middle_of_a_promotion_loses_nothing(t):
 
 
 def test_a_member_without_its_majority_is_promoted_by_force(t):
-    group = cluster(t, 3)
+    group = cluster(t, 3, one_replica=".*")
     mq1, mq2, mq3 = group
     declare(group, "orders", mq2)
     mq1.api("PUT", "queues/%2F/own", {"durable": True}, 201)

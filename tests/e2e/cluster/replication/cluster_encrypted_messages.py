@@ -12,7 +12,7 @@ BODIES = [secret_body(number, 40_000 if number % 10 == 0 else 600) for number in
 
 
 def encrypted_cluster(t):
-    group = cluster(t, 3, key_options(t))
+    group = cluster(t, 3, key_options(t), one_replica=".*")
     poll("all nodes encrypt", lambda: all(node.api("GET", "vhosts/%2F")["encrypted"] for node in group), WITHIN)
     return group
 
@@ -28,7 +28,7 @@ def outbox_of(node):
 def fill_outboxes(t, sender, receiver, vhost="/"):
     """The targets take one message each. The others wait in a node's outbox, and in one between journals."""
     receiver.api("PUT", f"policies/{vhost.replace('/', '%2F')}/full",
-                 {"pattern": "^target", "definition": {"max-length": 1, "overflow": "reject-publish"}}, 201)
+                 {"pattern": "^target", "definition": {"max-length": 1, "overflow": "reject-publish", "ha-mode": "exactly", "ha-params": 1}}, 201)
     for name, kind in (("classic", {}), ("quorum", QUORUM)):
         open_channel(t, receiver, vhost=vhost).queue(f"target-{name}", durable=True, arguments=kind)
         open_channel(t, sender, vhost=vhost).queue(name, durable=True, arguments=expiring_to(f"target-{name}"))
@@ -85,6 +85,7 @@ def test_an_outbox_with_an_unknown_key_waits_and_is_erased_with_its_virtual_host
     mq1, mq2, _ = group = encrypted_cluster(t)
     mq2.api("PUT", "vhosts/gone", {}, 201)
     poll("the virtual host is known", lambda: len(mq1.api("GET", "vhosts")) == 2, WITHIN)
+    mq2.keep_on_one_node(".*", "gone")
     fill_outboxes(t, mq1, mq2, "gone")
     stop(mq1)
     alter(mq1, 600, offset=20)

@@ -117,7 +117,7 @@ def test_a_publish_without_a_key_passes_once_while_leaders_change(t):
 
 
 def test_a_full_queue_behind_an_exchange_causes_a_nack(t):
-    one, two, _ = group = cluster(t, environment={**NO_SPREAD, "POSTHORN_CLUSTER_GROUPS_PER_NODE": "1"})
+    one, two, _ = group = cluster(t, environment={**NO_SPREAD, "POSTHORN_CLUSTER_GROUPS_PER_NODE": "1"}, one_replica=".*")
     limit = {"x-max-length": 5, "x-overflow": "reject-publish"}
     channel = open_channel(t, one)
     declare_once(channel)
@@ -147,7 +147,7 @@ def test_a_full_queue_behind_an_exchange_causes_a_nack(t):
 
 
 def test_the_outbox_of_an_exchange_has_a_limit(t):
-    one, _, three = group = cluster(t, down_after=2, environment=NO_SPREAD)
+    one, _, three = group = cluster(t, down_after=2, environment=NO_SPREAD, one_replica=".*")
     channel = open_channel(t, one)
     declare_once(channel, declare("away", three, one))
     wait_whole(group)

@@ -75,7 +75,7 @@ def answer_to(channel, queue, body):
 
 
 def test_a_minority_refuses_says_why_serves_its_own_queues_and_joins_again(t):
-    group = cluster(t, 3, relayed=True)
+    group = cluster(t, 3, relayed=True, one_replica=".*")
     mq1, mq2, _ = group
     queues = [replicas.declare(group, "led-here", mq1), replicas.declare(group, "led-there", mq2)]
     with mq1.connect() as connection, mq2.connect() as other:

@@ -25,7 +25,7 @@ def numbered(count, start=0):
 
 
 def test_types_arguments_and_policies_say_which_queues_outlive_their_node(t):
-    one, two, _ = cluster(t, options=["--cluster-groups-per-node", "1"], down_after=2)
+    one, two, _ = cluster(t, options=["--cluster-groups-per-node", "1"], down_after=2, one_replica=".*")
     for wrong, advice in (({"ha-mode": "every"}, '"all"'), ({"ha-mode": "exactly"}, '"ha-params": 3'),
                           ({"ha-mode": "nodes", "ha-params": 2}, "list of names"), ({"ha-params": 2}, "needs an ha-mode")):
         require(advice in set_policy(one, "wrong", wrong, 400)["reason"], wrong)
@@ -67,7 +67,7 @@ def test_dead_letters_and_publishes_leave_no_gap_in_a_stream(t):
 
 
 def test_a_policy_replicates_all_that_a_queue_has(t):
-    one, two, _ = group = cluster(t)
+    one, two, _ = group = cluster(t, one_replica=".*")
     channel, holder = open_channel(t, one), open_channel(t, two)
     for queue in ("ha", "ha.unused"):
         declare(queue, one)
@@ -88,7 +88,7 @@ def test_a_policy_replicates_all_that_a_queue_has(t):
 
 
 def test_clients_only_pause_when_a_policy_replicates_their_queue(t):
-    group = cluster(t)
+    group = cluster(t, one_replica=".*")
     flows = [flow(t, node, declare(f"ha.{node}", group[0])) for node in group[:2]]
     go_on(*flows)
     set_policy(group[2], "ha")
@@ -101,7 +101,7 @@ def test_clients_only_pause_when_a_policy_replicates_their_queue(t):
 
 
 def test_a_transaction_outlasts_the_policy_that_replicates_its_queue(t):
-    group = cluster(t)
+    group = cluster(t, one_replica=".*")
     declare("ha", group[0])
     channels = [open_channel(t, node) for node in group[:2]]
     for channel, body in zip(channels, numbered(2)):
@@ -115,7 +115,7 @@ def test_a_transaction_outlasts_the_policy_that_replicates_its_queue(t):
 
 
 def test_a_home_that_is_killed_while_a_policy_replicates_its_queue_loses_nothing(t):
-    one, two, _ = group = cluster(t, down_after=2)
+    one, two, _ = group = cluster(t, down_after=2, one_replica=".*")
     queues = [f"ha{number:04}" for number in range(t.rounds(3))]
     for queue in queues:
         publish(open_channel(t, one), declare(f"{queue}.still", one), *numbered(50), delivery_mode=2)
@@ -133,7 +133,7 @@ def test_a_home_that_is_killed_while_a_policy_replicates_its_queue_loses_nothing
 
 
 def test_dead_letters_that_wait_on_another_node_reach_a_queue_that_becomes_replicated(t):
-    one, two, _ = group = cluster(t)
+    one, two, _ = group = cluster(t, one_replica=".*")
     declare("ha", one, **{"x-max-length": 10, "x-overflow": "reject-publish"})
     declare("dying", two, **{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "ha"})
     publish(open_channel(t, two), "dying", *numbered(30), delivery_mode=2)

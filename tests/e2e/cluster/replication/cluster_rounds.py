@@ -43,7 +43,7 @@ class trial:
 
     def __init__(self, t, **arguments):
         self.random = t.random
-        self.group = site(t, FREE_MEGABYTES, down_after=DOWN_AFTER, options=["--store-disk-free-min", "0"], **arguments)
+        self.group = site(t, FREE_MEGABYTES, down_after=DOWN_AFTER, options=["--store-disk-free-min", "0"], one_replica="^local-", **arguments)
         declare_all(self.group)
         replicas.wait_whole(self.group)
         self.load = crowd(t, self.group)

@@ -11,7 +11,7 @@ ODD = {"x-selector": "n % 2 = 1"}
 
 
 def test_selectors_browsers_and_the_scheduler_outlive_their_leader(t):
-    one, two, three = group = cluster(t, down_after=2, environment=NO_SPREAD)
+    one, two, three = group = cluster(t, down_after=2, environment=NO_SPREAD, one_replica=".*")
     for kind in ("classic", "quorum", "stream"):
         fill(three, kind, range(10), kind)
     fill(three, "large", range(200), "quorum", 100_000)  # It exceeds the socket buffers and the browser's credit.

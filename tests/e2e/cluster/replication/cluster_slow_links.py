@@ -79,7 +79,7 @@ def test_a_ledger_stays_exact_through_a_kill_at_400_ms(t):
 
 
 def bridged(t, kind, one_way=False, delay=0):
-    home, middle, far = nodes = cluster(t, relayed=True, bridges=True)
+    home, middle, far = nodes = cluster(t, relayed=True, bridges=True, one_replica=".*")
     home.connect().channel().queue("plain", durable=True)
     declare(nodes, "replicated", home)
     for pair in itertools.combinations(nodes, 2):

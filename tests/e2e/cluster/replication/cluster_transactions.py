@@ -24,7 +24,7 @@ def loaded(t, group, routes=ROUTES):
 
 
 def test_money_keeps_its_sum_through_kills_freezes_and_orderly_restarts(t):
-    group = cluster(t, options=OPTIONS, down_after=2)
+    group = cluster(t, options=OPTIONS, down_after=2, one_replica="^classic-")
     load = loaded(t, group)
     for number in range(t.rounds(12, short=3)):
         victim = leader_of(group, t.random.choice(REPLICATED)[1]) if number % 4 < 3 else t.random.choice(group.nodes)
@@ -47,7 +47,7 @@ def test_money_keeps_its_sum_through_kills_freezes_and_orderly_restarts(t):
 
 
 def test_a_refused_commit_leaves_nothing_in_any_group(t):
-    refuse_five_commits_in_each_protocol(t, cluster(t, options=OPTIONS))
+    refuse_five_commits_in_each_protocol(t, cluster(t, options=OPTIONS, one_replica="^classic-"))
 
 
 def test_the_ack_of_a_delivery_that_a_frozen_node_has_lost_does_not_commit(t):
@@ -86,7 +86,7 @@ def test_an_actor_runs_only_on_committed_messages(t):
 
 
 def test_a_waiting_commit_does_not_stall_other_sessions(t):
-    group = cluster(t, options=OPTIONS, down_after=60)
+    group = cluster(t, options=OPTIONS, down_after=60, one_replica="^classic-")
     front = group.leader()
     nodes = front, next(each for each in group if each is not front)
     near, far = declare(nodes, "classic-0-q"), declare(nodes, "classic-1-q")
@@ -116,7 +116,8 @@ def lose_the_coordinator_at(t, point):
     """Returns the content of both sources and the target, after the coordinator's node has returned."""
     if not t.suite.options.faulty_node:
         raise skip("no --faulty-node given")
-    coordinator, participant, front = group = cluster(t, options=[*OPTIONS, "--transactions-warn-after", "1s"], down_after=2, start=False)
+    coordinator, participant, front = group = cluster(t, options=[*OPTIONS, "--transactions-warn-after", "1s"], down_after=2, start=False,
+                                                      one_replica="^classic-")
     coordinator.binary, coordinator.environment = t.suite.options.faulty_node, {"POSTHORN_FAULT": f"crash:{point}:1"}
     group.start()
     queues = declare(group, "classic-0-in", b"a", b"b"), declare(group, "classic-1-in", b"c"), declare(group, "classic-0-out")
@@ -144,7 +145,7 @@ def test_a_transaction_in_doubt_commits_if_it_was_decided(t):
 
 
 def test_a_backup_under_load_has_only_whole_transfers(t):
-    group = cluster(t, options=OPTIONS)
+    group = cluster(t, options=OPTIONS, one_replica="^classic-")
     load, backups = loaded(t, group), []
     for number in range(t.rounds(5, short=2)):
         backups.append((load.outcomes.copy(), back_up(t, group[number % 3], f"backup-{number}")["path"]))

@@ -32,7 +32,7 @@ def wait_resolved(node):
 
 
 def replicate_a_queue_in_doubt(t, point):
-    coordinator, participant, front = group = cluster(t, options=OPTIONS, down_after=2, start=False)
+    coordinator, participant, front = group = cluster(t, options=OPTIONS, down_after=2, start=False, one_replica="^classic-")
     restart_with_fault(t, group, coordinator, point)
     queues = declare(group, "classic-0-in", b"a", b"b"), declare(group, "classic-1-in", b"c", b"d"), declare(group, "classic-0-out")
     move_until_crash(front, coordinator, queues[0], queues[1], [queues[2]])
@@ -55,7 +55,7 @@ def test_a_queue_that_becomes_replicated_requeues_its_aborted_acks(t):
 
 
 def test_a_node_leaves_only_after_its_decisions_are_delivered(t):
-    coordinator, participant, front = group = cluster(t, options=OPTIONS, down_after=2, start=False)
+    coordinator, participant, front = group = cluster(t, options=OPTIONS, down_after=2, start=False, one_replica="^classic-")
     restart_with_fault(t, group, participant, "tx.finishing")
     queues = declare(group, "classic-0-in", b"a", b"b"), declare(group, "classic-1-in", b"c"), declare(group, "classic-2-out")
     move_until_crash(front, participant, queues[0], queues[1], [queues[2]])
@@ -75,7 +75,7 @@ def test_a_node_leaves_only_after_its_decisions_are_delivered(t):
 
 
 def test_an_administrator_aborts_a_prepared_transaction(t):
-    group = cluster(t, options=OPTIONS, relayed=True, down_after=60)
+    group = cluster(t, options=OPTIONS, relayed=True, down_after=60, one_replica="^classic-")
     participant = group.leader()
     coordinator, unheard = (each for each in group if each is not participant)
     nodes = coordinator, participant, unheard
@@ -98,7 +98,7 @@ def test_an_administrator_aborts_a_prepared_transaction(t):
 
 
 def test_a_decision_outlives_its_group(t):
-    group, (survivor, *lost), (participant, front) = five_with(t, {"orders": QUORUM})
+    group, (survivor, *lost), (participant, front) = five_with(t, {"orders": QUORUM}, one_replica="^classic-")
     restart_with_fault(t, group, participant, "tx.finishing")
     publish(open_channel(t, front), "orders", b"a", b"b", delivery_mode=2)
     prepared = declare([participant], "classic-0-in", b"c")
