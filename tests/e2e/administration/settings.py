@@ -97,6 +97,14 @@ def test_mistakes_are_named(t):
     require("posthorn.toml:1" in " ".join(lines) or "posthorn.toml:2" in " ".join(lines), lines)
 
 
+def test_settings_that_are_always_true_refuse_false(t):
+    for key in ("retained_within_quota", "copy_per_subscription_id"):
+        equal(posthornd(t, "--mqtt-" + key.replace("_", "-"), "true", "--print-config").returncode, 0)
+        code, lines = mistaken(t, f"[mqtt]\n{key} = false\n")
+        equal(code, 78)
+        require(f"mqtt.{key} cannot be false: remove it" in " ".join(lines), lines)
+
+
 def test_bad_flags(t):
     for arguments in (["--amqp", "nonsense"], ["--amqp", "127.0.0.1:99999"], ["--no-such-flag"], ["--log-level", "loud"],
                       ["--config", "/no/such/file"], ["stray"]):

@@ -7,7 +7,7 @@ from mqtt_stage import own_stage, scenario_for_both_sessions
 
 def test_each_subscription_identifier_gets_its_own_copy(t):
     """[mqtt 14]"""
-    s = own_stage(t, "--mqtt-copy-per-subscription-id", "true")
+    s = own_stage(t)
     filters = {1: ("a/b", 1), 2: ("a/#", 2), 3: ("+/b", 0), 4: ("#", 2)}
     for flows in (s.connect(receive_maximum=1), s.persistent(receive_maximum=1), s.persistent()):
         for number, wanted in filters.items():
@@ -20,7 +20,7 @@ def test_each_subscription_identifier_gets_its_own_copy(t):
 
 def test_copies_of_qos_2_arrive_once_through_a_crash(t):
     """[mqtt 6] [mqtt 14] The queue delivers the message again, because its last copy has not left."""
-    s = own_stage(t, "--mqtt-copy-per-subscription-id", "true")
+    s = own_stage(t)
     flows = s.persistent(receive_maximum=1)
     for number, topic_filter in enumerate(("a", "+", "#"), 1):
         flows.subscribe(topic_filter, 2, subscription_ids=[number])

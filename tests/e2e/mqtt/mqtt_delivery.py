@@ -101,13 +101,15 @@ def test_no_local_skips_the_clients_own_messages(s):
 @scenario_for_both_sessions
 def test_overlapping_filters_yield_one_copy(s):
     """[mqtt 14]"""
-    subscriber, publisher = s.client(), s.connect()
-    for levels, qos, identifier in (("#", 0, 1), ("a/+", 1, 200), ("+/b", 1, 268_435_455)):
-        subscriber.subscribe(s.topic(levels), qos, subscription_ids=[identifier])
-    for levels, qos, expected in (("a/b", 1, (1, [1, 200, 268_435_455])), ("a/c", 0, (0, [1, 200])), ("c", 1, (0, [1]))):
+    subscribers, publisher = [(s.client(), {}), (s.client(), {"subscription_ids": [268_435_455]})], s.connect()
+    for levels, qos in (("#", 0), ("a/+", 1), ("+/b", 1)):
+        for subscriber, identifier in subscribers:
+            subscriber.subscribe(s.topic(levels), qos, **identifier)
+    for levels, qos, expected in (("a/b", 1, 1), ("a/c", 0, 0), ("c", 1, 0)):
         publisher.publish(s.topic(levels), levels, qos)
-        got = subscriber.expect(levels)[0]
-        equal((got.qos, sorted(got.properties["subscription_ids"])), expected)
+        for subscriber, identifier in subscribers:
+            got = subscriber.expect(levels)[0]
+            equal((got.qos, got.properties), (expected, identifier))
 
 
 @scenario_for_both_sessions

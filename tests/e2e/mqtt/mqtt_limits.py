@@ -177,7 +177,7 @@ def test_the_largest_packet_can_be_retained_and_sent_with_qos_2(t):
 
 
 def test_retained_messages_stay_within_the_byte_quota(t):
-    s = own_stage(t, "--mqtt-retained-within-quota", "true")
+    s = own_stage(t)
     add_vhost(s.node, "team", bytes=25_000)
 
     def accepted(*sizes):

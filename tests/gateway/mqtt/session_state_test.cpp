@@ -39,6 +39,21 @@ struct stored_session {
   std::int64_t now = 1000;
 };
 
+TEST_CASE("a stop of the node postpones the end of an MQTT session, but not its will", "[mqtt]") {
+  stored_session s;
+  s.connect(5, 5);
+  s.on(5, 2, {{verb::disconnect}});
+  downtime stops;
+  stops.add(s.now + 1000, s.now + 101'000);
+  session_effects effects;
+  s.state.advance(s.now + 109'999, effects, stops);
+  CHECK(effects.will != nullptr);
+  CHECK(!s.state.is_ended());
+  CHECK(s.state.next_due(stops) == s.now + 110'000);
+  s.state.advance(s.now + 110'000, effects, stops);
+  CHECK(s.state.is_ended());
+}
+
 TEST_CASE("an MQTT packet identifier publishes once until it is released", "[mqtt]") {
   stored_session s;
   s.connect(5);

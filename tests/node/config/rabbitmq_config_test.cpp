@@ -155,7 +155,13 @@ TEST_CASE("a configuration that Windows has saved says the same", "[rabbitmq_con
 TEST_CASE("a control character in a key does not break the imported file", "[rabbitmq_config]") {
   const auto toml = import_rabbitmq_config("listeners.tcp.a\x15z = 5673").value().toml;
   CHECK(settings_of(toml).amqp_listen.port == 5673);
-  CHECK(toml.ends_with("# listeners.tcp.a?z\n"));
+  CHECK(toml.find("# listeners.tcp.a?z\n") != std::string::npos);
+}
+
+TEST_CASE("an imported MQTT session ends after a day, as in RabbitMQ", "[rabbitmq_config]") {
+  const auto toml = import_rabbitmq_config("heartbeat = 30").value().toml;
+  CHECK(settings_of(toml).mqtt_max_session_expiry_interval_seconds == 24h);
+  CHECK(settings_of("").mqtt_max_session_expiry_interval_seconds == 4294967295s);
 }
 
 TEST_CASE("the import skips and reports a variable that is not UTF-8", "[rabbitmq_config]") {

@@ -1,9 +1,11 @@
 """The wall clock of one member is wrong, and no replicated message expires early: docs/reference/clocks.md."""
+import contextlib
+
 from clocks import HOUR, clocks
 from cluster_harness import cluster
 from cluster_standby import content, metric, numbers, send
 from harness import equal, poll
-from replicas import QUORUM, WITHIN, declare, lead_from, wait_whole
+from replicas import QUORUM, WITHIN, declare, lead_from, transfer, wait_whole
 
 LIMITED = {"orders": {**QUORUM, "x-message-ttl": HOUR},
            "stream": {"x-queue-type": "stream", "x-max-age": "1h", "x-stream-max-segment-size-bytes": 100}}
@@ -67,6 +69,39 @@ def test_a_member_that_starts_with_a_wrong_clock_takes_the_time_of_the_others(t)
         send_to_both(mq2, numbers(10, len(expected) + 20))
         expected = numbers(len(expected) + 30)
         check_under_each_leader(group, (mq2, mq1), expected)
+
+
+def test_a_new_member_leaves_out_the_time_in_which_the_cluster_was_stopped(t):
+    group = cluster(t, 3, start=False)
+    mq1 = group[0]
+    mq1.environment = {}
+    moved = clocks(t, mq1)
+    group.environment = mq1.environment
+    for each in group:
+        each.environment = mq1.environment
+    group.start()
+    declare(group, "stream", mq1, LIMITED["stream"])
+    send(mq1, "stream", numbers(20))
+    moved.change(sleep=HOUR // 2)
+    for each in group:
+        equal(each.terminate()[0], 0)
+    moved.change(by=720 * HOUR)
+    group.start()
+    wait_whole(group)
+    equal(content(mq1, "stream"), numbers(20), "after the start with a wrong clock")
+
+    mq4 = group.add()
+    group.start()
+    mq1.api("POST", "queues/quorum/%2F/stream/replicas/add", {"node": mq4.name}, 204)
+
+    def leads():
+        with contextlib.suppress(AssertionError):  # The new replica may still be catching up.
+            transfer("stream", mq4)
+        return mq4.api("GET", "queues/%2F/stream").get("leader") == mq4.name
+    poll("the new member leads", leads, WITHIN, 0.2)
+    equal(content(mq4, "stream"), numbers(20), "under the new member")
+    moved.change(sleep=HOUR // 2 + 60_000)
+    poll("an hour of running ends the first messages", lambda: mq4.api("GET", "queues/%2F/stream")["messages"] < 10, WITHIN)
 
 
 def test_a_message_expires_under_a_leader_whose_clock_is_behind(t):
