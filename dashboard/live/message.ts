@@ -103,6 +103,11 @@ const deathWords: Record<string, string> = {
   expired: 'expired',
   maxlen: 'the queue was full',
   delivery_limit: 'delivery limit reached',
+  no_queue: 'it had no queue',
+  refused: 'its queue refused it',
+  no_route: 'its dead letter had no route',
+  queue_full: 'the dead-letter queue was full',
+  no_kind: 'the kind of its actor was missing',
 };
 export const deathWord = (reason: string): string => deathWords[reason] ?? reason;
 

@@ -48,7 +48,12 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
       {message.death && (
         <div class="why">
           <b>{message.death.text ? printable(summaryOf(message.death.text)) : deathWord(message.death.reason)}</b>
-          <p>Dead-lettered from {shortened(actorLabel(message.death.queue), 60)}.</p>
+          {!!message.death.queue && (
+            <p>
+              {['no_queue', 'refused'].includes(message.death.reason) ? 'Meant for' : 'Dead-lettered from'}{' '}
+              {shortened(actorLabel(message.death.queue), 60)}.
+            </p>
+          )}
           {!!handledBy && <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>}
           <StackTrace text={message.death.text} />
         </div>

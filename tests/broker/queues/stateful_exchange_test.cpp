@@ -308,8 +308,7 @@ TEST_CASE("delayed messages are routed by the bindings of then", "[delayed]") {
 }
 
 TEST_CASE("delayed messages wait after a start until a bound actor has its kind", "[delayed]") {
-  std::string log;
-  raw_test_node node{{.log = [&log](auto, const std::string& text) { log += text; }}};
+  raw_test_node node{{}};
   const auto actors = [&]() -> actor_registry& { return *node.broker().context().actors; };
   const auto accounts =
       durable<bank::Account>("account").on<bank::Deposit>([](turn<bank::Account>&, bank::Deposit::Reader) {});
@@ -336,11 +335,11 @@ TEST_CASE("delayed messages wait after a start until a bound actor has its kind"
     REQUIRE(actors().add({accounts.kind()}).has_value());
     node.advance(100ms);
     CHECK(actors().find_awake("account/anna") != nullptr);
-    CHECK(log.find("are dropped") == std::string::npos);
+    CHECK(c.vhost()->snapshot()->find_queue("amq.kept") == nullptr);
   }
   SECTION("it never is") {
     node.advance(30s);
-    CHECK(log.find("for actor 'account/anna' are dropped") != std::string::npos);
+    CHECK(c.bodies("amq.kept") == strings{"due"});
   }
   CHECK(c.bodies("q") == strings{"due"});
 }
