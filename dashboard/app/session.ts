@@ -138,7 +138,7 @@ function judge(granted: Permission, name: string): Judged {
 /** Whether the user has this permission for a queue or an exchange. False until the node has said so; a page then changes. */
 export function may(what: Right, vhost: string, name: string): boolean {
   const granted = grantedIn(vhost);
-  if (!granted) return false;
+  if (!granted || (name === 'amq.kept' && !isAdministrator.value)) return false;
   return isPlain(granted[what]) ? granted[what] !== '' : judge(granted, name).rights.value[what] === true;
 }
 

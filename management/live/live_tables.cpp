@@ -4,6 +4,7 @@
 #include "access/directory_admin.hpp"
 #include "base/json_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "management/api/durable/durable_json.hpp"
 #include "management/api/messaging/client_totals.hpp"
 #include "management/live/live_json.hpp"
@@ -40,6 +41,7 @@ bool has_part(std::string_view text, std::string_view part) {
 
 // "1 read, 2 write, 4 configure".
 int rights_of(const live_viewer& viewer, const std::string& vhost, const std::string& name) {
+  if (name == kept_queue && !viewer.who->may_administer()) return 0;
   const auto given = viewer.permissions(vhost);
   return (given->allows(permission::read, name) ? 1 : 0) | (given->allows(permission::write, name) ? 2 : 0) |
          (given->allows(permission::configure, name) ? 4 : 0);
