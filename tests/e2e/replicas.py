@@ -27,6 +27,11 @@ def wait_whole(group):
         raise AssertionError(f"{error}: {lacking()}") from None
 
 
+def wait_replicated(node, *queues):
+    for queue in queues:
+        poll(f"{queue} has three replicas", lambda queue=queue: len(node.api("GET", f"queues/%2F/{queue}").get("online", ())) == 3, WITHIN)
+
+
 def transfer(queue, to):
     to.api("POST", "cluster/transfer", {"vhost": "/", "queue": queue, "to": to.name}, 204)
 

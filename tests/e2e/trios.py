@@ -1,4 +1,4 @@
-"""With --replicated, the node of a test is the first of three: its quorum queues and streams have three replicas."""
+"""With --replicated, the node of a test is the first of three: its durable queues and streams have three replicas."""
 import os
 import tempfile
 import time

@@ -46,7 +46,7 @@ def _add_selection(add) -> None:
 def _add_form(add) -> None:
     add("--seed", type=int, help="repeats the random choices of an earlier run")
     add("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
-    add("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
+    add("--replicated", action="store_true", help="the node is one of three, which replicate durable queues and streams")
     add("--encrypted", action="store_true", help="give every node of the end-to-end tests a master key")
     add("--jitter", action="store_true", help="delay the threads of every node at random, which exposes races")
     add("--short", action="store_true", help="as in CI: one real case of each kind. Permutations and large amounts are deferred")

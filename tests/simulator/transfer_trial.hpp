@@ -40,6 +40,7 @@ public:
   void begin(std::size_t coins_per_source = 4) {
     mend();
     run.administrate(1, claim_kind{"auditor", all.at(1).node->context().number});
+    run.administrate(1, keeping_on_one_node());
     declare_queues();
     mend();
     for (std::size_t place = 0; place < node_count; ++place) {

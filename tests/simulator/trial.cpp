@@ -10,6 +10,14 @@ put_policy mirroring(target which) {
   return {{}, "/", {name, pattern::compile("^" + name + "$").value(), policy_target::all, 0, definition}};
 }
 
+put_policy keeping_on_one_node() {
+  const field_table definition{{"ha-mode", field_value::of_string("exactly")},
+                               {"ha-params", field_value::of_int(1)}};
+  return {{},
+          "/",
+          {"one-replica", pattern::compile("^plain|^full$").value(), policy_target::all, -1, definition}};
+}
+
 trial::trial(std::uint64_t seed, std::size_t node_count) : all{seed, node_count}, present_(node_count) {
   all.on_ready = [this](process& node) { connect(node); };
   all.on_line = [this](log_severity how, const std::string& line) {
@@ -67,6 +75,7 @@ void trial::begin() {
     return all.is_whole();
   });
   administrate(0, mirroring(target::mirrored));
+  administrate(0, keeping_on_one_node());
   const auto home = chance.below(count);
   administrate(home, claim_kind{"counter", all.at(home).node->context().number});
   for (std::size_t index = 0; index < target_names.size(); ++index) {

@@ -7,6 +7,8 @@
 namespace posthorn::cluster::simulated {
 
 [[nodiscard]] put_policy mirroring(target which);
+// Keeps the classic queues whose names begin with "plain", and "full", on one node, unless another policy matches them.
+[[nodiscard]] put_policy keeping_on_one_node();
 
 class trial {
 public:

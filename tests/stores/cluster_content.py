@@ -14,7 +14,5 @@ def fill(group: Any, directory: str) -> None:
 
 
 def check(t: Any, group: Any) -> None:
-    # After a kill, a queue marks every message that it may have delivered.
-    marked = {name: [(body, True) for body, _ in messages] for name, messages in content.QUEUES.items()}
-    content.check(group[1].posthorn, group[1], queues=marked)
+    content.check(group[1].posthorn, group[1], queues=content.MARKED_QUEUES)
     workers_content.check(t, group[2])

@@ -79,6 +79,8 @@ QUEUES = {
     "single": [(b"one", False)], "once": [(b"first", False)], "later": [], "passed": [(b"first", False)],
     "short.queue": [(b"2", False), (b"3", False)], "empty": [],
 }
+# After a kill or a change of its leader, a queue marks every message that it may have delivered.
+MARKED_QUEUES = {name: [(body, True) for body, _ in messages] for name, messages in QUEUES.items()}
 
 # As `posthorn verify --json` counts it. One of the messages was set aside by an actor.
 VERIFIED = {"clean": True, "exchanges": 10, "queues": 10, "bindings": 6, "messages": 18, "actors": 3, "timers": 2,

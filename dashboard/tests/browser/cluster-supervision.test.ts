@@ -152,6 +152,7 @@ describe('supervision of a cluster', withDemo, () => {
   });
 
   longTest('a killed node keeps its last picture, greyed, until it is back', async () => {
+    await node(3).keepOnOneNode();
     await node(3).declare('last-words', { 'x-queue-type': 'classic' });
     await node(3).publish('last-words', ['a']);
     const page = await see(node(1), '/supervision?at=/vhosts/%252F/queues');

@@ -13,6 +13,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   const nodes = await TestNode.startCluster(3);
   t.after(() => Promise.all(nodes.map(one => one.end())));
   const [mq1, mq2, mq3] = nodes as [TestNode, TestNode, TestNode];
+  await mq3.keepOnOneNode();
   await mq3.declare(markup);
   await mq2.publish(markup, ['one', 'two']);
 
@@ -141,6 +142,7 @@ longTest('a standby shows its lag apart from the members, and counts for no majo
   const far = await mq1.startStandby('far1');
   t.after(() => far.end());
   await mq1.declare('orders', { 'x-queue-type': 'quorum' });
+  await mq1.keepOnOneNode();
   await mq1.declare('plain');
   await mq1.publish('orders', ['one', 'two']);
 

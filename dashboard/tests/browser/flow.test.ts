@@ -21,6 +21,7 @@ const publish = (node: TestNode, key: string) =>
 before(async () => {
   nodes = await TestNode.startCluster(3, () => [], demoProgram);
   await on(0).ask('PUT', 'exchanges/%2F/events', { type: 'direct' });
+  await on(1).keepOnOneNode();
   await Promise.all(Array.from({ length: 30 }, (_, n) => on(n).declare(`tenant.${n}.jobs`)));
   await on(1).declare(markup);
   for (const queue of ['tenant.2.jobs', 'tenant.3.jobs', markup])

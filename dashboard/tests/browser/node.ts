@@ -189,6 +189,12 @@ export class TestNode {
     return this.ask('PUT', `queues/%2F/${encodeURIComponent(queue)}`, { durable: true, arguments: args });
   }
 
+  /** Classic queues that are declared from now on are not replicated. */
+  keepOnOneNode(): Promise<void> {
+    const definition = { 'ha-mode': 'exactly', 'ha-params': 1 };
+    return this.ask('PUT', 'policies/%2F/one-replica', { pattern: '.*', 'apply-to': 'classic_queues', definition });
+  }
+
   async publish(queue: string, bodies: string[]): Promise<void> {
     for (const payload of bodies) {
       await this.ask('POST', 'exchanges/%2F/amq.default/publish', {

@@ -16,6 +16,7 @@ let client: Holder;
 
 before(async () => {
   [mq1, mq2, mq3] = (await TestNode.startCluster(3)) as [TestNode, TestNode, TestNode];
+  await mq1.keepOnOneNode();
   await mq1.declare('idle');
   await mq2.declare('audit', { 'x-queue-type': 'stream' });
   await mq3.declare(markup);

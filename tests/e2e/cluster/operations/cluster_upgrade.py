@@ -11,7 +11,7 @@ from replicas import WITHIN, wait_whole
 
 
 def fill_classic_queues(group, body):
-    """Each node has a queue without replicas."""
+    """Each node has a queue, which has one replica until all are upgraded."""
     for node in group:
         with node.connect() as connection:
             channel = confirming(connection.channel())

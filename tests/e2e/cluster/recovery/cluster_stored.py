@@ -12,6 +12,7 @@ from cluster_harness import cluster
 from flow import declare
 from harness import equal, require
 from older_release import upgrade
+from replicas import wait_replicated
 from stored import cluster_content, content, each_store, each_store_for_a_cluster
 
 
@@ -45,10 +46,11 @@ def test_an_old_store_founds_a_cluster_of_one_that_others_join(t):
     first.listed = []
     first.start()
     group.start()
+    wait_replicated(first, *content.QUEUES)
     for node in group:
         equal(node.terminate()[0], 0)
     group.start()
-    content.check(group[0].posthorn, group[0], is_clustered=True)
+    content.check(group[0].posthorn, group[0], queues=content.MARKED_QUEUES)
 
 
 def test_what_a_killed_node_had_in_its_log_is_there_in_the_cluster(t):

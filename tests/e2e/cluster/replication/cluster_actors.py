@@ -156,6 +156,7 @@ def test_questions_and_consumers_outlast_the_leader(t):
 
 def test_a_consumer_goes_on_when_its_queue_becomes_replicated(t):
     mq1, mq2, _ = group = programs(t, 2, brokers=1)
+    mq1.keep_on_one_node("numbers")
     mq1.api("PUT", "queues/%2F/numbers", {"durable": True}, status=201)
     mq2.do("consume numbers", "send numbers 1")
     mq2.prints("took 1")
