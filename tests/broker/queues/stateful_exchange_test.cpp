@@ -45,7 +45,7 @@ field_table known_as(const std::string& key) {
 const field_table direct_later = table_of({{"x-delayed-type", field_value::of_string("direct")}});
 field_table remembering(bool on_disk, std::int64_t size = 100) {
   auto out = table_of({{"x-cache-size", field_value::of_long(size)}});
-  if (on_disk) out.add("x-cache-persistence", field_value::of_string("disk"));
+  if (!on_disk) out.add("x-cache-persistence", field_value::of_string("memory"));
   return out;
 }
 

@@ -47,7 +47,7 @@ def test_waiting_dead_letters_are_listed_and_outlast_their_policy(t):
 
 def test_unroutable_messages_of_a_link(t):
     here = posthorn_site(t)
-    for index, mode in enumerate(("on-confirm", "on-publish"), 1):
+    for index, mode in enumerate(("no-ack", "on-publish"), 1):
         here.declare(mode, messages=[b"", b"x", b"x" * 300_000])
         here.shovel(mode, src_queue=mode, dest_queue=None, dest_exchange="amq.direct", dest_exchange_key=mode, ack_mode=mode)
         wait_counted(here.node, "link_unroutable", 3 * index)

@@ -183,6 +183,8 @@ def _restored(week, backup):
     shop.releases = dict(week.shop.releases)
     for service in SERVICES:
         shop.add_worker(service)
+    require(any(each["code"] == "held_copy" for each in shop.ask("GET", "/api/problems")), "the restored copy holds its schedule")
+    shop.command("activate")
     yield shop
     shop.close()
     copy.stop()

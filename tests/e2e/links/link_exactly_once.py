@@ -191,6 +191,7 @@ def test_a_restored_end_skips_no_new_message(t):
         shutil.rmtree(site.node.data_dir)
         equal(t.posthorn("restore", backups[site], site.node.data_dir).returncode, 0)
         site.node.start()
+        site.api("POST", "activate")
 
     forward(10)
     restore(here)

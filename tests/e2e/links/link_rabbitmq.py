@@ -47,6 +47,19 @@ def test_cuts_and_kills_lose_nothing(t):
         equal({route: found[LOST] for route, found in load.finish().items() if LOST in found}, {})
 
 
+def test_a_shovel_waits_for_a_route_of_rabbitmq(t):
+    """[link 12]"""
+    there, here = rabbitmq_site(t), posthorn_site(t)
+    here.declare("in", messages=numbers(12))
+    here.shovel(dest_uri=there.uri(), dest_queue=None, dest_exchange="amq.fanout")
+    here.wait_problem("s", "no route for exchange 'amq.fanout'")
+    here.wait_stored("in", 12)
+    there.declare("out")
+    there.channel.bind("out", "amq.fanout")
+    there.expect("out", numbers(12))
+    here.wait_stored("in", 0)
+
+
 def test_a_full_or_deleted_queue_of_rabbitmq_loses_nothing(t):
     """[link 7]"""
     there, here = rabbitmq_site(t), posthorn_site(t)

@@ -273,6 +273,31 @@ def test_nothing_passes_twice(t):
     equal(channel.wait("basic.return").reply_text, "NO_ROUTE")
 
 
+def test_by_default_ids_outlast_a_kill_and_evictions_are_counted(t):
+    node = t.node()
+
+    def send(exchange, count):
+        with node.connect() as connection:
+            channel = connection.channel()
+            channel.call("confirm.select")
+            for number in range(count):
+                channel.publish(exchange, "", b"", delivery_mode=2, headers={"x-deduplication-header": number})
+            channel.confirm(timeout=60)
+            return channel.count("q")[0]
+
+    with node.connect() as connection:
+        channel = connection.channel()
+        channel.queue("q", durable=True)
+        for name, arguments in (("usual", {}), ("small", {"x-cache-size": 2, "x-cache-persistence": "memory"})):
+            channel.exchange(name, "fanout", durable=True, arguments={"x-message-deduplication": True, **arguments})
+            channel.bind("q", name)
+    equal([send("usual", 1000), send("usual", 1000), send("small", 2)], [1000, 1000, 1002])
+    node.kill()
+    node.start()
+    equal([send("usual", 1000), send("small", 5)], [1002, 1007])
+    poll("three ids were evicted", lambda: "posthorn_deduplication_evictions_total 3\n" in node.http_get("/metrics")[1])
+
+
 def test_kill_9_what_is_published_again_is_there_once(t):
     node = t.node()
     with node.connect() as connection:

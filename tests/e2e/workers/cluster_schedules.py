@@ -121,6 +121,7 @@ def test_a_schedule_moves_from_one_node_to_a_cluster_and_through_a_backup(t):
     new = cluster(t, 2, start=False, label="new")
     found_with(t, backup, new)
     worker(t, new, DIARY)
+    new[1].api("POST", "activate", None, 204)
     wait_fired(new[1])
     check_each_time_once(new[1], "messages")
 

@@ -124,28 +124,32 @@ TEST_CASE("an exchange says how much it remembers, and for how long", "[deduplic
   CHECK(answer("direct", {}) == "nothing");
   CHECK(answer("direct", {{"x-cache-size", number(5)}}) == "nothing");
   CHECK(answer("direct", {{"x-message-deduplication", field_value::of_bool(false)}}) == "nothing");
-  CHECK(answer("topic", {{"x-message-deduplication", field_value::of_bool(true)}}) == "128");
+  CHECK(answer("topic", {{"x-message-deduplication", field_value::of_bool(true)}}) ==
+        "1000000 for 86400000 on disk");
   CHECK(answer("topic", {{"x-message-deduplication", field_value::of_bool(true)},
-                         {"x-cache-size", number(9)}}) == "9");
+                         {"x-cache-ttl", number(7)}}) == "1000000 for 7 on disk");
+  CHECK(answer("topic", {{"x-message-deduplication", field_value::of_bool(true)},
+                         {"x-cache-size", number(9)}}) == "9 on disk");
   CHECK(answer("topic", {{"x-message-deduplication", number(1)}}) ==
         "Invalid argument, 'x-message-deduplication' must be a boolean");
   CHECK(answer(type, {}) == no_size);
   CHECK(answer(type, {{"x-cache-size", number(0)}}) == no_size);
   CHECK(answer(type, {{"x-cache-size", text("many")}}) == no_size);
-  CHECK(answer(type, {{"x-cache-size", number(5)}}) == "5");
-  CHECK(answer(type, {{"x-cache-size", text("5")}}) == "5");
+  CHECK(answer(type, {{"x-cache-size", number(5)}}) == "5 on disk");
+  CHECK(answer(type, {{"x-cache-size", text("5")}}) == "5 on disk");
   const auto with = [&](const char* name, field_value value) {
     return answer(type, {{"x-cache-size", number(5)}, {name, std::move(value)}});
   };
-  CHECK(with("x-cache-ttl", number(1000)) == "5 for 1000");
-  CHECK(with("x-cache-ttl", text("1000")) == "5 for 1000");
+  CHECK(with("x-cache-ttl", number(1000)) == "5 for 1000 on disk");
+  CHECK(with("x-cache-ttl", text("1000")) == "5 for 1000 on disk");
   CHECK(with("x-cache-ttl", number(0)) == no_ttl);
   CHECK(with("x-cache-ttl", field_value::of_bool(true)) == no_ttl);
   CHECK(with("x-cache-persistence", text("disk")) == "5 on disk");
   CHECK(with("x-cache-persistence", text("memory")) == "5");
   CHECK(with("x-cache-persistence", text("tape")) == no_place);
   CHECK(with("x-cache-persistence", number(1)) == no_place);
-  CHECK(answer(type, {{"x-cache-size", number(std::numeric_limits<std::int64_t>::max())}}) == "4294967294");
+  CHECK(answer(type, {{"x-cache-size", number(std::numeric_limits<std::int64_t>::max())}}) ==
+        "4294967294 on disk");
 }
 
 TEST_CASE("a queue says whether it takes a message only once", "[deduplication]") {

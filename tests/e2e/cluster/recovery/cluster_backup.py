@@ -124,7 +124,7 @@ def back_up(t, node, name="backup", *options):  # pylint: disable=keyword-arg-be
     made = t.posthorn("--json", *backup_command(node, target, *options))
     equal(made.returncode, 0, made.stderr)
     if os.path.isdir(target):
-        equal(sorted(os.listdir(target)), ["backup.txt", "data.mdb"])
+        equal(sorted(os.listdir(target)), ["backup.txt", "data.mdb", "restored"])
     equal(t.posthorn("verify", target).returncode, 0, "posthorn verify")
     return {**json.loads(made.stdout), "path": target}
 

@@ -52,7 +52,7 @@ def test_backups_of_a_cluster_and_of_a_member_restore_topics(t):
             done = t.posthorn(*command)
             equal(done.returncode, 0, done.stderr)
     s.cluster.stop()
-    equal(sorted(os.listdir(directory)), ["backup.txt", "data.mdb", "partitions"])
+    equal(sorted(os.listdir(directory)), ["backup.txt", "data.mdb", "partitions", "restored"])
     require(not os.path.exists(archive + ".parts"), "the parts of the archive remain")
     verified(t, directory)
     new = three_nodes(t, start=False, label="new")
