@@ -203,6 +203,13 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail: `${detail}. To fix this, ${problem.remedy}.`,
       };
     }
+    case 'held_copy':
+      return {
+        ...seen,
+        href: null,
+        title: 'This restored copy holds its links and schedules',
+        detail: `They start on request: ${problem.remedy}.`,
+      };
     case 'link':
       return {
         ...seen,
