@@ -1,7 +1,7 @@
 #include "cluster/schema/schema.hpp"
 
 #include "access/access_record.hpp"
-#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/interfaces/upgraded_protocol.hpp"
 #include "cluster/schema/topology_difference.hpp"
 #include "mailbox/routing/topics.hpp"
 

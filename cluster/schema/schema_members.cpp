@@ -1,7 +1,7 @@
 // The schema removes or renews a node's queues and exchanges when the node starts again, or is no member any more.
 #include "cluster/schema/schema.hpp"
 
-#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/interfaces/upgraded_protocol.hpp"
 #include "cluster/schema/topology_difference.hpp"
 
 #include <algorithm>
