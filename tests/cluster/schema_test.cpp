@@ -775,6 +775,17 @@ TEST_CASE("before protocol 9 a topic is rejected exactly like an unknown exchang
   CHECK(encode_schema(newer.value) == encode_schema(older.value));
 }
 
+TEST_CASE("if-unused spares a topic, except in the entries of older members", "[schema]") {
+  for (const auto protocol : {topic_protocol, schema_protocol_max}) {
+    three_nodes nodes;
+    nodes.apply(protocol_change{protocol});
+    REQUIRE(nodes.ask(with_topic_id(kafka::create_topic("t"))).has_changed);
+    const bool is_spared = protocol == schema_protocol_max;
+    CHECK(nodes.ask(delete_exchange{"t", true}).refused.has_value() == is_spared);
+    CHECK((kafka::find_topic(nodes.where(), "t") != nullptr) == is_spared);
+  }
+}
+
 TEST_CASE("partitions are dealt over the nodes and share no group with queues", "[schema]") {
   three_nodes nodes;
   nodes.replicate();
