@@ -67,8 +67,7 @@ std::string promotion_as_text(const boost::json::value& told, std::chrono::nanos
   if (const auto count = number_at(told, "queues_without_copy"); count != 0)
     table.add_row({"empty", so_many_queues(count) + " of which it had no complete copy"});
   if (const auto count = number_at(told, "unreplicated_queues"); count != 0)
-    table.add_row({"empty", so_many_queues(count) +
-                                " with one replica; the policy key ha-mode would have kept the messages"});
+    table.add_row({"empty", so_many_queues(count) + " with one replica"});
   return table.to_string() +
          "Other standby nodes join it automatically. The nodes of the former cluster cannot: keep clients "
          "away from them.\n";
@@ -122,8 +121,8 @@ std::string standbys_as_text(const boost::json::value& cluster, const terminal& 
   return '\n' + table.to_string(screen) +
          (count == 0 ? ""
                      : "The messages of " + so_many_queues(count) +
-                           " with one replica are not replicated to standbys; set the policy key ha-mode to "
-                           "include them.\n");
+                           " with one replica are not replicated to standbys. Such a queue is auto-delete, "
+                           "has the policy key ha-mode, or waits for its conversion.\n");
 }
 
 }  // namespace posthorn
