@@ -144,7 +144,7 @@ def test_without_room_dead_letters_wait_and_block_nothing(t):
 def test_an_actor_loses_neither_its_dead_letters_nor_its_publishes(t):
     def handle(_, __, message):
         if message["type"] == "take":
-            raise ValueError("no")
+            return {"verdict": "failed", "reason": "no"}
         return {"effects": [{"do": "publish", "exchange": "", "routingKey": "missing", "type": "add", "body": message["body"]}]}
     here = posthorn_site(t)
     worker(t, here.node, shop(attempts=1, deadLetterExchange="nowhere")).serve(handle)
