@@ -258,11 +258,10 @@ void name_the_fullest(const node_context& node, problem_kind what, std::vector<p
     out.push_back({what, one.queue->name, reason_of_piled(node, what, one, now),
                    one.since == 0 ? 0 : node.clock.date_of(one.since), count_of(one), one.within->vhost()});
     if (!one.has_waiting_letters) continue;
-    out.back().remedy = working_port {
-      *one.queue
-      } -> rules()->at_least_once
-          ? "declare the dead-letter exchange, and bind a queue with free room to it"
-          : "send back or delete the kept messages, and finish an upgrade of the cluster";
+    const working_port working{*one.queue};
+    out.back().remedy = working->rules()->at_least_once
+                            ? "declare the dead-letter exchange, and bind a queue with free room to it"
+                            : "send back or delete the kept messages, and finish an upgrade of the cluster";
   }
   for (const auto& one : std::span{all}.subspan(named)) out.back().count += count_of(one);
   if (what == problem_kind::dead_letters && all.size() > named)

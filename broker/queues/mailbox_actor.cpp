@@ -11,6 +11,7 @@
 #include "mailbox/queue/batch_annotations.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "mailbox/queue/reserved_parcels.hpp"
+#include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -437,7 +438,10 @@ void mailbox_actor::run(std::int64_t now) {
   if (parcels_) [[unlikely]]
     collect_parcels();
   hold_back_noted();
+  const bool has_held_back = holds_back_letters(*rules_, box_.waiting_dead_count());
   take_effects(now);
+  if (has_held_back && !holds_back_letters(*rules_, box_.waiting_dead_count())) [[unlikely]]
+    arm_expiry(now, now);
   for (const auto& one : box_.take_departures()) node_.discards.count(one);
   fault_site("mailbox.dispatched", port_.described);
   publish_lengths();

@@ -3,6 +3,7 @@
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
 #include "mailbox/queue/mailbox_selection.hpp"
+#include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -268,6 +269,7 @@ bool mailbox::too_many(std::uint64_t count, std::uint64_t size) const noexcept {
 
 bool mailbox::has_too_many() const noexcept {
   return book_ && book_->rules->on_overflow == mailbox_rules::overflow::drop_head &&
+         !holds_back_letters(*book_->rules, book_->dead_count) &&
          too_many(ready_count() + delayed_count(), ready_size_ + book_->parked_size - book_->dead_size);
 }
 
@@ -292,7 +294,9 @@ bool mailbox::exceeds_limits(std::uint64_t count, std::uint64_t size, std::uint6
 }
 
 bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
-  if (book_->rules->on_overflow == mailbox_rules::overflow::drop_head) return false;
+  if (book_->rules->on_overflow == mailbox_rules::overflow::drop_head &&
+      !holds_back_letters(*book_->rules, book_->dead_count))
+    return false;
   const auto is_too_much = [&](std::uint64_t promised) {
     return exceeds_limits(ready_count() + book_->reserved_count, ready_size_ + book_->reserved_size, promised,
                           message.body().size(), book_->refuses);

@@ -154,7 +154,7 @@ void mailbox::on_dead_letter_unroutable(sequence at, std::int64_t now) {
           "a dead letter that came out finds no way");
   found->second.due = std::max<std::int64_t>(now + limits_.dead_letter_retry.count(), 1);
   book_->wakes.emplace(found->second.due, at);
-  // No limit bounds the letters that wait, so those that need not survive go to the store when memory is short.
+  // The limits of the queue leave out letters that wait, so those that need not survive go to the store when memory is short.
   entry& e = found->second.e;
   if (e.where != kept::in_memory || book_->rules->at_least_once || resident_ <= limits_.resident_max) return;
   e.where = kept::being_stored;

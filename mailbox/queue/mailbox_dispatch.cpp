@@ -6,6 +6,7 @@
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/consumer_order.hpp"
 #include "mailbox/queue/mailbox_selection.hpp"
+#include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -304,7 +305,7 @@ const envelope* mailbox::next_in_memory() const noexcept {
 }
 
 std::optional<std::int64_t> mailbox::head_expiry() const {
-  if (!may_expire_) return std::nullopt;
+  if (!may_expire_ || (book_ && holds_back_letters(*book_->rules, book_->dead_count))) return std::nullopt;
   const entry* e = nullptr;
   if (returned_first()) {
     e = &returned_.begin()->second;
@@ -326,6 +327,8 @@ std::optional<std::int64_t> mailbox::head_expiry() const {
 
 void mailbox::expire(std::int64_t now, effects& out) {
   for (;;) {
+    if (book_ && holds_back_letters(*book_->rules, book_->dead_count)) [[unlikely]]
+      return;
     const bool many = has_too_many();
     const bool over_limit = book_ && book_->over_limit_count != 0;
     if (!many && !may_expire_ && !over_limit) return;

@@ -8,6 +8,7 @@
 #include "broker/queues/writing/target_capacity.hpp"
 #include "mailbox/message/amqp10_annotations.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -28,6 +29,12 @@ constexpr std::int64_t making_time = 50;  // milliseconds until a queue is there
 bool has_room_for_letter(const journal& from, queue_port& to, std::int64_t now) {
   if (const auto queue = port_within(from, to)) return !is_full_with_coming(*queue);
   return !to.is_full() && capacity_of_outbox(from, to, now) == capacity::free;
+}
+
+// The queue has turned many letters away that it cannot keep, so further ones wait at their source.
+bool is_overrun(const journal& from, queue_port& to) {
+  const auto limited = rejects_overflow(to) ? port_within(from, to) : nullptr;
+  return limited && limited->dead_waiting >= waiting_letters_max && is_full_with_coming(*limited);
 }
 
 // A queue that may be full decides by itself, since its consumers may take some letters at once. It keeps the others.
@@ -108,6 +115,8 @@ private:
     const bool is_obstructed = to.is_forbidden || !to.without_kind.empty();
     const auto has_room = [&](const auto& port) { return has_room_for_letter(from, *port, now_); };
     if (needs_room && (is_obstructed || to.ports.empty() || !std::ranges::all_of(to.ports, has_room)))
+      return verdict::no_place;
+    if (std::ranges::any_of(to.ports, [&](const auto& port) { return is_overrun(from, *port); }))
       return verdict::no_place;
     // This comes first, so that a letter which has to wait has sent no copy.
     if (const auto kept = is_obstructed ? keep_obstructed(to, **copy) : verdict::placed;
@@ -251,20 +260,23 @@ void dead_letter_sender::wait(const dead_letter& dead, const mailbox_rules& rule
                               std::int64_t now) {
   const auto interval = node_.limits.dead_letter_retry.count();
   const auto retry_after = [&](std::int64_t delay) {
-    box_.on_dead_letter_unroutable(dead.at, now - interval + std::min(delay, interval));
+    box_.on_dead_letter_unroutable(dead.at, now - interval + delay);
   };
   node_.counters.dead_letter_retries->inc();
   if (is_queue_coming) {
     // A cluster without a majority declares nothing, so the delays grow.
     if (awaits_queue_since_ == 0) awaits_queue_since_ = now;
-    return retry_after(std::max(kept_queue_making_time.count(), (now - awaits_queue_since_) / 2));
+    return retry_after(
+        std::min(std::max(kept_queue_making_time.count(), (now - awaits_queue_since_) / 2), interval));
   }
   const bool is_news = !std::exchange(lacks_way_, true);
   if (is_news && rules.makes_dead_letter_queue) {
     make_queue(rules);
     return retry_after(making_time);
   }
-  retry_after(interval);
+  // Consumers can make any number of letters. Each retry reads one, so their rate is limited.
+  const auto rounds = rules.at_least_once ? 0 : box_.waiting_dead_count() / (2 * waiting_letters_max);
+  retry_after(interval * static_cast<std::int64_t>(1 + rounds));
   if (!is_news) return;
   node_.log(node_context::severity::warning,
             "dead letters of " + port_.described + " are kept and retried every " + std::to_string(interval) +

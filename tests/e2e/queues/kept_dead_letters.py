@@ -141,6 +141,17 @@ def test_without_room_dead_letters_wait_and_block_nothing(t):
     here.wait_stored("jobs", 0)
 
 
+def test_a_queue_refuses_publishes_when_too_many_of_its_letters_wait(t):
+    here = posthorn_site(t, options=["--amqp-kept-size-max", "1KiB"])
+    here.declare("jobs", {"x-max-length": 1, "x-dead-letter-exchange": "nowhere"}, [b"x" * 2000, b"first"])
+    here.wait_ready(KEPT, 1)
+    here.publish("jobs", numbers(10_000))
+    here.channel.publish("", "jobs", b"refused", delivery_mode=2)
+    here.channel.wait("basic.nack")
+    here.expect("jobs", [b"9999"])
+    here.wait_stored("jobs", 10_000)
+
+
 def test_an_actor_loses_neither_its_dead_letters_nor_its_publishes(t):
     def handle(_, __, message):
         if message["type"] == "take":

@@ -1,5 +1,6 @@
 #include "mailbox/queue/mailbox.hpp"
 #include "mailbox/queue/rejected_mark.hpp"
+#include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include "mailbox/message/properties.hpp"
 
@@ -1076,6 +1077,23 @@ TEST_CASE("a dead letter that waits holds up no other message, and takes no room
   CHECK(d.deaths() == "1 rejected, 2 rejected, 3 rejected, 4 rejected, 5 rejected");
   d.commit();
   CHECK(d.store.empty());
+}
+
+TEST_CASE("while many dead letters wait, a TTL and a length limit make no more", "[mailbox]") {
+  const bool expires = GENERATE(false, true);
+  desk d{with_exchange(expires ? ttl(1) : mailbox_rules{.length_max = 2})};
+  d.publish(waiting_letters_max + 5).commit().at(1).dispatch();
+  REQUIRE(d.fx.dead_letters.size() == waiting_letters_max);
+  for (const auto& one : std::exchange(d.fx.dead_letters, {})) d.box.on_dead_letter_unroutable(one.at, d.now);
+  CHECK(d.box.next_expiry() == d.now + 5000);
+  d.settlements();
+  d.publish(a_message(), peter).dispatch();
+  CHECK(d.settlements() == (expires ? "" : "8:1x"));
+  CHECK(d.deaths().empty());
+  CHECK(d.box.ready_count() == (expires ? 6 : 5));
+  do d.at(6000).dispatch();
+  while (!d.deaths().empty());
+  CHECK(d.box.whole_count() == (expires ? 0 : 2));
 }
 
 TEST_CASE("a full queue makes a dead letter of the dead letter that it is offered", "[mailbox]") {
