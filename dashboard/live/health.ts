@@ -26,7 +26,16 @@ effect(() => {
   if (!hello.value.clustered || !nodeNames.value.includes(chosen)) chosenNode.value = null;
 });
 
-const aboutCluster = ['no_majority', 'no_leader', 'few_replicas', 'one_replica', 'node_down', 'clock_skew', 'memory', 'disk'];
+const aboutCluster = [
+  'no_majority',
+  'no_leader',
+  'few_replicas',
+  'one_replica',
+  'node_down',
+  'clock_skew',
+  'memory',
+  'disk',
+];
 /** Problems that affect every node count for each. */
 export const isOfChosenNode = ({ code, node = hello.value?.node }: Problem): boolean =>
   chosenNode.value === null || chosenNode.value === node || aboutCluster.includes(code);
