@@ -93,6 +93,7 @@ void group_leader::on_tick(std::size_t trailing_max) {
 
 void group_leader::on_request(store_id from, std::uint64_t serial, copy_request asked) {
   auto& one = followers_[from];
+  copied_index_min_ = std::max({copied_index_min_, asked.index_min, asked.received});
   if (!one.copy) one.copy = std::make_shared<copy_source>(node_, group_.id, raft_, from);
   one.copy->on_request(serial, std::move(asked));
   advance(one, one.copy->needed_from());
@@ -106,6 +107,10 @@ void group_leader::on_carried_out(std::uint64_t index, const group_entry& entry)
   } else if (phase_ == phase::leading && entry.kind == entry_kind::change) {
     node_.tell(&journal_groups::listener::on_committed, group_.id);
   }
+}
+
+void group_leader::on_lost(store_id other) {
+  if (syncs_.erase(other) != 0) node_.has_news = true;
 }
 
 // A session that ended while this node stood still must not cost the other one what its clients hold: a new lead asks for it.
@@ -366,9 +371,10 @@ bool group_leader::holds_back(std::uint64_t index) {
     return one.votes && (one.store == node_.nodes.self() || raft_.match_of(one.store) >= index);
   });
   const auto is_majority_of = [holders](std::size_t count) { return std::cmp_greater(2 * holders, count); };
-  // The first test is the cheap one, and holds for most groups.
+  // The first test is the cheap one, and holds for most groups. A replica that had applied the change before it lost its
+  // store takes no copy without it, and may be the one that the majority needs.
   if ((group_.size != 0 && group_.chosen.empty() && is_majority_of(group_.size)) ||
-      is_majority_of(intended_count()) || sends_large_copy()) {
+      is_majority_of(intended_count()) || sends_large_copy() || index <= copied_index_min_) {
     held_back_since_.reset();
   } else if (!held_back_since_) {
     held_back_since_ = node_.nodes.awake_time();

@@ -26,7 +26,7 @@ public:
   void on_appended(const raft_note& note);
   void on_request(store_id from, std::uint64_t serial, copy_request asked);
   void on_carried_out(std::uint64_t index, const group_entry& entry);
-  void on_lost(store_id other) { syncs_.erase(other); }
+  void on_lost(store_id other);
   void on_session_ended();
   void lead_anew();
   // Sends heartbeats, unless the lease is valid or was requested a moment ago.
@@ -113,6 +113,7 @@ private:
   time extension_needed_at_{0}, progress_at_{0};
   std::optional<time> lease_wanted_since_, held_back_since_;
   std::uint64_t commit_at_tick_ = 0;
+  std::uint64_t copied_index_min_ = 0;  // a replica waits for a copy that covers this index
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;

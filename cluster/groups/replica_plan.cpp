@@ -45,8 +45,8 @@ role next_role(const planned_store& one, const store_counts& count, unsigned siz
     // A learner that is silent gives way to a node that runs.
     if (!one.answers && count.free > 0 && count.voters + count.learners >= wanted) return role::none;
     // An even number of voters fails more easily, so it lasts only a moment, unless no confirm is possible without it.
-    const bool is_due =
-        count.votes % 2 == 0 || count.ready >= 2 || count.voters + 1 == wanted || count.voters <= wanted / 2;
+    const bool is_due = count.votes % 2 == 0 || count.ready >= 2 || count.voters + 1 == wanted ||
+                        count.voters - count.silent <= wanted / 2;
     return one.has_caught_up && is_due ? role::voter : role::learner;
   }
   // A silent voter goes first when there are too many.
