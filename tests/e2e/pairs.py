@@ -32,6 +32,7 @@ LEFT_OUT = {
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
     "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
     "each node starts and supervises its own worker processes": ["supervised_processes."],
+    "they use the metrics or a ZeroMQ port of one process": ["kept_messages.a_message_for_a_missing", "kept_messages.a_rejected_push"],
     "it fills the disk of one node": ["atomic_commits.on_a_full_disk"],
     "they count the commits of one node": ["atomic_commits.a_move_costs", "atomic_commits.an_expired_"],
     "cluster_transactions.py repeats them on three nodes": ["atomic_commits.money_", "atomic_commits.a_refused_"],

@@ -49,7 +49,7 @@ def test_a_message_for_a_missing_queue_survives_a_kill_and_is_sent_back(t: Any) 
     problem = problems_of(node)["dead_letters", KEPT]
     equal((problem["count"], problem["remedy"]), (2, f"posthorn messages send-back {KEPT}"))
     require("\nposthorn_kept_messages 2\n" in node.http_get("/metrics")[1], "a metric counts them")
-    death = door(node).ask("GET", f"{QUEUE}/messages")["messages"][0]["death"]
+    death = door(node).ask("GET", f"{QUEUE}/messages")[0]["death"]
     equal((death["reason"], death["queue"]), ("no_queue", "invoices"))
 
     equal(door(node).ask("POST", f"{QUEUE}/send-back", {})["kept"], 2, "they stay while their queue is missing")
@@ -75,7 +75,7 @@ def test_what_is_returned_transient_or_without_a_subscriber_is_not_kept(t: Any) 
     durable = {"header": {"durable": True}, "properties": {"to": "/queues/missing"}}
     equal(session.sender(None).send("x", **durable).kind, "released")
     work = transaction(session)
-    equal(session.sender(None).send("x", state=work.state(), **durable).kind, "released")
+    equal(session.sender(None).send("x", state=work.state(), **durable), work.state("released"))
     equal(work.discharge(), "accepted")
     equal(door(node).ask("GET", "queues"), [])
 
@@ -186,7 +186,7 @@ def test_only_administrators_touch_it_and_nobody_writes_to_it(t: Any) -> None:
     stomp = stomp_clients.wire(node.ports["stomp"]).connect(b"CONNECT\naccept-version:1.2\nlogin:ann\npasscode:word\n\n\0")
     stomp.write(b"SUBSCRIBE\nid:1\ndestination:/amq/queue/amq.kept\n\n\0").expect("ERROR")
     with amqp10_raw.ends("detach", "amqp:unauthorized-access"):
-        amqp10_raw.connect(node.port, user="ann", password="word").session().receiver(f"/queues/{KEPT}")
+        amqp10_raw.connect(node.port, login=("ann", "word")).session().receiver(f"/queues/{KEPT}")
     for method, path, body in (("POST", "/get", {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}),
                                ("GET", "/messages", None), ("GET", "/reasons", None), ("POST", "/send-back", {}), ("POST", "/empty", {}),
                                ("DELETE", "/contents", None), ("DELETE", "", None)):
@@ -199,7 +199,7 @@ def test_only_administrators_touch_it_and_nobody_writes_to_it(t: Any) -> None:
     channel = confirming(node.connect().channel())
     channel.queue("other")
     equal(send(channel, "other", b"copy", headers={"CC": [KEPT]}), ["ack"])
-    equal(door(node).ask("POST", "queues/%2F/other/move", {"routing_key": KEPT})["kept"], 1)
+    equal(door(node).ask("POST", "queues/%2F/other/move", {"queue": KEPT})["kept"], 1)
     equal(take_kept(node), [(b"secret", "no_queue", "missing")])
     channel.call("queue.delete", queue=KEPT)
     equal(send(channel, "missing", b"again"), ["ack"])
