@@ -47,6 +47,7 @@ LEFT_OUT = {
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
+    "a cluster replicates even a cache in memory, which cluster_exchanges.py tests": ["delayed.by_default_ids_"],
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
     "their node is a part of an example's program": ["bank.", "examples.", "run_service.", "languages.each_calls_each_with_cpp_in_the_node"],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",

@@ -14,8 +14,8 @@ def to_exchange(key=None, exchange="amq.direct"):
 
 
 def wait_blocked(here, name, reason, **fields):
-    here.wait_link(name, blocked_status="blocked", **fields)
-    here.wait_problem(name, reason)
+    error = here.wait_link(name, blocked_status="blocked", **fields)["last_error"]
+    require(reason in error and here.problems(), f"{name} is no listed problem, or says: {error}")
 
 
 def test_every_kind_of_shovel_waits_for_a_route(t):
