@@ -24,7 +24,7 @@ ACK, REJECT, NACK, RECOVER = (60, 80), (60, 90), (60, 120), (60, 110)
 
 
 def test_home_node_down_36(t):
-    here, home, _ = cluster(t, down_after=2)
+    here, home, _ = cluster(t, down_after=2, one_replica="^far$")
     publish(open_channel(t, here), declare("far", home, here), b"kept", delivery_mode=2)
     home.kill()
     here.wait_down(home)

@@ -109,7 +109,7 @@ def wait_replicated(pods):
 def send(node, *messages):
     with node.connect() as connection:
         channel = connection.channel()
-        channel.queue("orders", durable=True, arguments={"x-queue-type": "quorum"})
+        channel.queue("orders", durable=True)
         publish(channel, "orders", *messages)
 
 
