@@ -322,7 +322,7 @@ bool group_leader::gets_copy(store_id other) const {
 bool group_leader::is_answered_by(store_id other) const {
   const auto now = node_.nodes.awake_time();
   return raft_.answers(other, now) ||
-         (!followers_.contains(other) && node_.nodes.reaches(other) && now - begun_at_ < group_silence_max);
+         (!raft_.heard_at(other) && node_.nodes.reaches(other) && now - begun_at_ < group_silence_max);
 }
 
 std::vector<store_id> group_leader::replicas_behind() const {
@@ -367,9 +367,13 @@ bool group_leader::sends_large_copy() const {
 }
 
 bool group_leader::holds_back(std::uint64_t index) {
-  const auto holders = std::ranges::count_if(raft_.replicas(), [&](const replica& one) {
+  const auto& all = raft_.replicas();
+  auto holders = std::ranges::count_if(all, [&](const replica& one) {
     return one.votes && (one.store == node_.nodes.self() || raft_.match_of(one.store) >= index);
   });
+  // Raft's majority has it, even if a new leader has not heard from them yet.
+  if (raft_.are_replicas_committed())
+    holders = std::max(holders, std::ranges::count(all, true, &replica::votes) / 2 + 1);
   const auto is_majority_of = [holders](std::size_t count) { return std::cmp_greater(2 * holders, count); };
   // The first test is the cheap one, and holds for most groups. A replica that had applied the change before it lost its
   // store takes no copy without it, and may be the one that the majority needs.

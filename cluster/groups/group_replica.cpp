@@ -443,7 +443,11 @@ group_figures group_replica::figures() const {
     auto& one = made.replicas.emplace_back(
         group_figures::replica_figures{*number, votes && votes_in(settled_, store)});
     one.is_behind = std::count(claim_.behind.begin(), claim_.behind.end(), store) != 0;
-    if (leading() == nullptr) continue;
+    if (leading() == nullptr) {
+      // The lead is made in the round after its election.
+      one.answers = raft_.leads() && node_.nodes.reaches(store);
+      continue;
+    }
     one.answers = leader_->is_answered_by(store);
     one.gets_copy = leader_->gets_copy(store) || node_.nodes.is_damaged(store, group_.id);
     one.lag = raft_.commit_index() - std::min(raft_.commit_index(), raft_.match_of(store));

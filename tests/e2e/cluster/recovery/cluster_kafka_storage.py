@@ -102,12 +102,14 @@ def test_a_topic_is_recovered_from_one_replica(t):
 def test_records_that_only_a_returning_node_has_are_kept(t):
     settings = {"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1", "POSTHORN_CLUSTER_SPREAD": "false"}
     s = stage(t, cluster(t, 5, ["--password-hash", "sha256"], settings, listeners=["kafka"]))
-    s.produce(s.topic("orders", configs=SHORT_SEGMENTS), [b"0", b"1"])
+    s.produce(s.topic("orders", configs=SHORT_SEGMENTS), [b"0"])
     wait_online(s.node, "orders-0")
     wait_replicated(s.cluster)
     leader = s.leader("orders")
     survivor, follower = [each for each in s.nodes if each.name in shown(s.node, "orders-0")["members"] and each is not leader]
-    survivor.kill()
+    s.produce("orders", [b"1"])
+    wait_in_step(leader)
+    survivor.terminate()
     missed = [letter * 3000 for letter in "abcde"]
     for value in missed:
         s.produce("orders", [value.encode()])
@@ -124,8 +126,8 @@ def test_records_that_only_a_returning_node_has_are_kept(t):
     leader.start()
     wait_all_reported(survivor)
     kept = [value for name in names(survivor) if name.startswith("orders-0.recovered") for value in contents(survivor, name)]
-    # The follower may not know that its last record was committed, so the leader may keep that one again.
-    require(kept in (missed, missed + missed[-1:]), [each[0] for each in kept])
+    # A record is kept again if the node that had it did not know that it was committed.
+    require(list(dict.fromkeys(kept)) in (missed, ["1", *missed]), [each[0] for each in kept])
     equal(s.values("orders"), [b"0", b"1", b"new"])
 
 
