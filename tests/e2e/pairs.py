@@ -12,7 +12,7 @@ from harness import equal, poll, require
 
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
-    "they make clusters of their own": ["cluster_", "attempt_table.", "moving_services.", "support_bundle."],
+    "they make clusters of their own": ["cluster_", "attempt_table.", "moving_services.", "support_bundle.", "erasing_commands.any_member"],
     "they start their nodes as a page of the manual says": ["manual.", "live_manual.", "dev_loop.", "python_package.the_quick_start"],
     "cluster_service_api.py repeats them on three nodes": ["service_api."],
     "they read the log, metrics and files of one process; cluster_run_search.py has three nodes": ["run_search."],
@@ -43,7 +43,8 @@ LEFT_OUT = {
         "monitoring.", "exported_metrics.", "opentelemetry_export.", "discards.",
         "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.", "saved_history.",
-                                                              "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_"],
+                                                              "many_queues.a_body", "keys.", "encrypted_messages.", "actor_encryption.", "full_disk_",
+                                                              "erasing_commands.a_low_disk"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
