@@ -339,8 +339,8 @@ std::vector<store_id> group_leader::replicas_behind() const {
 
 std::size_t group_leader::awaited_founder_count() const {
   const auto& all = node_.nodes.members();
-  const auto joined = all.removed.size() + static_cast<std::size_t>(std::ranges::count(
-                                               all.members, /*is_standby=*/false, &member::is_standby));
+  const auto standbys = std::ranges::count_if(all.members, &member::is_standby);
+  const auto joined = all.removed.size() + all.members.size() - static_cast<std::size_t>(standbys);
   return std::max(node_.settings.founder_count, joined) - joined;
 }
 
