@@ -59,6 +59,15 @@ bool is_uncounted_queue(const boost::json::value& queue) {
   return text_at(queue, "state") == "down" || part(queue, "messages").is_null();
 }
 
+template <class Affected>
+result<std::uint64_t> messages_in_trash(const node_access& node, Affected is_affected) {
+  const auto entries = list_if_any(node, "/api/bin");
+  if (!entries) return entries.error();
+  std::uint64_t count = 0;
+  for (const auto& entry : *entries) count += is_affected(entry) ? number_at(entry, "messages") : 0;
+  return count;
+}
+
 struct delayed_tally {
   std::uint64_t count = 0;
   bool has_more = false;
@@ -126,7 +135,15 @@ loss loss_of_queue(const node_access& node, const named_object& queue, queue_era
   auto count = number_at(*found, "messages");
   if (how == queue_erasure::purge) count -= number_at(*found, "messages_unacknowledged");
   if (how == queue_erasure::deletion_if_empty) count -= number_at(*found, "messages_ready");
-  return parts_of_loss({counted_if_any(count, "message")}, owner);
+  if (how == queue_erasure::purge) return parts_of_loss({counted_if_any(count, "message")}, owner);
+  // A queue takes its entries along. Those of a deleted queue with the same name stay.
+  const auto trashed = messages_in_trash(node, [&](const boost::json::value& entry) {
+    return text_at(entry, "vhost") == queue.vhost && text_at(entry, "queue") == queue.name &&
+           text_at(entry, "action") != "deleted";
+  });
+  if (!trashed) return trashed.error();
+  return parts_of_loss({counted_if_any(count, "message"), counted_if_any(*trashed, "trashed message")},
+                       owner);
 }
 
 loss loss_of_exchange(const node_access& node, const named_object& exchange, bool if_unused) {
@@ -190,19 +207,18 @@ loss loss_of_consumer_group(const node_access& node, const named_object& group) 
 loss loss_of_vhost(const node_access& node, const std::string& vhost) {
   const auto queues = list_if_any(node, "/api/queues/" + percent_encoded(vhost) + "?columns=state,messages");
   const auto exchanges = list_if_any(node, "/api/exchanges/" + percent_encoded(vhost) + "?columns=name,type");
-  const auto trash = list_if_any(node, "/api/bin");
   const auto keeper = mqtt::actor_name(mqtt::actor_role::retained, vhost);
   const auto retained = list_if_any(node, "/api/actors/names?prefix=" + percent_encoded(keeper));
-  for (const auto* const list : {&queues, &exchanges, &trash, &retained}) {
+  for (const auto* const list : {&queues, &exchanges, &retained}) {
     if (!*list) return list->error();
   }
-  std::uint64_t messages = 0, uncounted = 0;
+  const auto trashed = messages_in_trash(
+      node, [&](const boost::json::value& entry) { return text_at(entry, "vhost") == vhost; });
+  if (!trashed) return trashed.error();
+  std::uint64_t messages = *trashed, uncounted = 0;
   for (const auto& queue : *queues) {
     messages += number_at(queue, "messages");
     if (is_uncounted_queue(queue)) ++uncounted;
-  }
-  for (const auto& entry : *trash) {
-    if (text_at(entry, "vhost") == vhost) messages += number_at(entry, "messages");
   }
   delayed_tally delayed;
   for (const auto& exchange : *exchanges) {
@@ -217,13 +233,11 @@ loss loss_of_vhost(const node_access& node, const std::string& vhost) {
 }
 
 loss loss_of_trash(const node_access& node, const std::string& id) {
-  const auto entries = list_if_any(node, "/api/bin");
-  if (!entries) return entries.error();
-  std::uint64_t messages = 0;
-  for (const auto& entry : *entries) {
-    if (id.empty() || id == std::to_string(number_at(entry, "id"))) messages += number_at(entry, "messages");
-  }
-  return parts_of_loss({counted_if_any(messages, "message")}, " in the trash");
+  const auto trashed = messages_in_trash(node, [&](const boost::json::value& entry) {
+    return id.empty() || id == std::to_string(number_at(entry, "id"));
+  });
+  if (!trashed) return trashed.error();
+  return parts_of_loss({counted_if_any(*trashed, "message")}, " in the trash");
 }
 
 loss loss_of_actors(const node_access& node, const std::string& prefix, bool with_traces) {

@@ -4,6 +4,7 @@ import os
 import pty
 import subprocess
 
+from behaviours_stage import confirming
 from harness import equal, poll, require
 from kafka_stage import one_node, three_nodes
 from management import door
@@ -125,6 +126,7 @@ def test_delayed_messages_and_the_trash_are_counted(t):
     entry = b.order("q", "empty")["id"]
     for line in ("bin erase --all", f"bin erase {entry}"):
         user.is_asked("100 messages in the trash", line)
+    user.is_asked("100 trashed messages of the queue 'q'", "queues delete q")
     b.fill("q", HUNDRED[:5])
     device(t, b.node, "sensor").publish("21", qos=1, retain=True)
     poll("the message is retained", lambda: b.api.ask("GET", "actors/names?prefix=amq.mqtt/r"))
@@ -132,6 +134,22 @@ def test_delayed_messages_and_the_trash_are_counted(t):
     user.does("vhosts add empty")
     for _ in range(2):
         user.does("vhosts delete empty --if-exists")
+
+
+def test_an_administrator_counts_a_virtual_host_without_permissions_in_it(t):
+    node = t.node()
+    user = operator(t, node)
+    user.does("vhosts add team")
+    user.does("permissions set --vhost team guest .* .* .*")
+    with node.connect(vhost="team") as connection:
+        channel = confirming(connection.channel())
+        channel.queue("q", durable=True)
+        channel.publish("", "q", "x", delivery_mode=2)
+        channel.confirm()
+    user.does("permissions clear --vhost team guest")
+    user.is_asked("1 message of the virtual host 'team'", "vhosts delete team")
+    user.does("delete_vhost team")
+    equal([each["name"] for each in door(node).ask("GET", "vhosts")], ["/"])
 
 
 def test_a_low_disk_does_not_turn_the_trash_into_an_erasure(t):
