@@ -20,6 +20,7 @@ LEFT_OUT = {
     "cluster_watches.py runs tokens and watches on three nodes": ["token_table.", "token_users.", "token_limits.", "watches.", "server_sent_events."],
     "it reads the problems of one process": ["stack_traces."],
     "they are about the survival of one process": ["user_exceptions."],
+    "cluster_conservation.py plays their plans on three nodes": ["conservation."],
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],
