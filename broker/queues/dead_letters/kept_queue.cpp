@@ -2,6 +2,7 @@
 
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/queues/working_port.hpp"
 #include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 
@@ -15,8 +16,11 @@ namespace {
 bool has_room_to_keep(const journal& from, queue_port& kept, keep_reason reason, std::int64_t now) {
   if (capacity_of(from, kept, now) != capacity::free) return false;
   if (!is_stray(reason)) return true;
-  const auto working = kept.is_proxy() ? kept.led.load() : kept.shared_from_this();
-  return !working || working->coming_size + working->ready_size < stray_size_max(*kept.rules());
+  // A proxy shows the size that the queue's node has reported last.
+  const working_port working{kept};
+  std::uint64_t size = working->coming_size + working->ready_size;
+  if (const auto outbox = outbox_between_ports(from, kept)) size += outbox->coming_size + outbox->outbox.size;
+  return size < stray_size_max(*kept.rules());
 }
 
 }  // namespace
