@@ -62,6 +62,11 @@ def reason_to_leave_out(name):
     return next((reason for reason, names in LEFT_OUT.items() if name.startswith(tuple(names))), None)
 
 
+def own_problems(listed):
+    """Leaves out the problem that every cluster of two has once it replicates anything."""
+    return [each for each in listed if each["code"] != "one_replica"]
+
+
 def without_own_ports(options):
     return [word for before, word in zip(["", *options], options) if word not in OWN_PORTS and before not in OWN_PORTS]
 

@@ -3,6 +3,7 @@ import json
 
 from applications import GUEST, WITHIN, call, count_of, theatre, wait_for_run, workflows
 from harness import equal, poll, require
+from pairs import own_problems
 
 SALES = {"THEATRE_SALES": "1"}
 
@@ -69,7 +70,7 @@ def check_failed_compensations_are_managed(t, node):
         wait_for_run(node, f"sale/{name}", "compensation_failed")
 
     def problems():
-        return [(each["code"], each["count"]) for each in node.api("GET", "problems")]
+        return [(each["code"], each["count"]) for each in own_problems(node.api("GET", "problems"))]
     poll("the runs are the only problem", lambda: problems() == [("compensation_failed", 3)], WITHIN)
     equal(len(json.loads(workflows(node, "--json", "list", "sale", "--state", "compensation_failed"))["runs"]), 3)
     require("has failed: the counter is closed" in workflows(node, "show", "sale/a"), "the run does not name its compensation")

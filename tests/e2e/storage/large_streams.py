@@ -5,6 +5,7 @@ from cluster_catch_up import bodies
 from cluster_damage import damage_body, stop
 from cluster_standby import STREAM
 from harness import equal, poll, require
+from pairs import own_problems
 from unread import LATER, api, confirming, fill
 
 SIZE = 24  # In MiB.
@@ -37,7 +38,7 @@ def test_damage_is_not_read_by_a_start_and_later_stops_only_its_stream(t):
     fill_and_stop(node, size)
     damage_body(node, MARKED)
     start_and_read_last(t, node, size)
-    equal(api(node, "GET", "problems"), [])
+    equal(own_problems(api(node, "GET", "problems")), [])
     reader = read_from(node, 4)
     problems = poll("the stream has stopped", lambda: [each for each in api(node, "GET", "problems") if "the store has lost" in str(each)])
     require("log" in problems[0]["path"], f"{problems} names the stream")

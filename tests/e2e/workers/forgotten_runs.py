@@ -6,6 +6,7 @@ from clocks import DISTANT_CRON
 from cluster_harness import cluster
 from harness import equal, poll
 from long_calls import fails_with, served, start, wait_for_limit
+from pairs import own_problems
 from service_api import command, contains
 from typescript_sdk import worker
 
@@ -96,7 +97,8 @@ def test_parents_callers_children_and_schedules_learn_of_it(t: Any) -> None:
         contains(reason_at(node, url), "was forgotten")
     poll("the schedule has no open run", lambda: node.api("GET", "schedules/rare")["running"] == 0, WITHIN)
     equal(node.api("GET", "schedules/rare")["recent"][0]["outcome"], "failed")
-    poll("no run and no problem is left", lambda: "junk/" not in command(t, node, "actors", "list") and not node.api("GET", "problems"), WITHIN)
+    poll("no run and no problem is left", lambda: "junk/" not in command(t, node, "actors", "list")
+         and not own_problems(node.api("GET", "problems")), WITHIN)
 
 
 def test_the_calls_of_a_forgotten_queue_leave_their_limit_and_fail(t: Any) -> None:
