@@ -27,7 +27,7 @@ LEFT_OUT = {
     "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols.", "worker_connections.", "worker_calls.", "overload."],
     "the cluster_amqp10 and cluster_zmtp modules run these protocols in clusters": ["amqp10_", "zmtp_"],
     "cluster_mqtt.py runs MQTT's scenarios on three nodes": ["mqtt_"],
-    "Kafka's clients connect to each partition's leader, which the cluster_kafka modules test": ["kafka_"],
+    "Kafka's clients connect to each partition's leader, which the cluster_kafka modules test": ["kafka_", "downtime."],
     "cluster_shovels.py runs links in clusters": ["link_"],
     "cluster_http_logins.py runs these logins on three nodes": ["http_logins."],
     "they are about the login back ends of one process": ["token_sessions.", "oauth_logins.", "ldap_logins."],
