@@ -104,7 +104,7 @@ TEST_CASE("over a restart, the time that the node was down counts, and no change
   second.go_on(kept);
   CHECK(second.now() == noon + hour);
   CHECK(second.date() == noon + 25 * hour);
-  CHECK(second.stops().end_of(noon - 1, 2) == noon + hour + 1);
+  CHECK(second.stops().end_of(noon, 1) == noon + hour + 1);
   // The battery of the clock is empty: it says 1970, until somebody tells it better.
   const auto last = second.to_keep();
   m.wall = 0;
