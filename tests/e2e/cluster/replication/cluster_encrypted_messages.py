@@ -27,9 +27,9 @@ def outbox_of(node):
 
 def fill_outboxes(t, sender, receiver, vhost="/"):
     """The targets take one message each. The others wait in a node's outbox, and in one between journals."""
-    receiver.api("PUT", f"policies/{vhost.replace('/', '%2F')}/full",
-                 {"pattern": "^target", "definition": {"max-length": 1, "overflow": "reject-publish", "ha-mode": "exactly", "ha-params": 1}}, 201)
-    for name, kind in (("classic", {}), ("quorum", QUORUM)):
+    for name, kind, keys in (("classic", {}, {"ha-mode": "exactly", "ha-params": 1}), ("quorum", QUORUM, {})):
+        receiver.api("PUT", f"policies/{vhost.replace('/', '%2F')}/full-{name}",
+                     {"pattern": f"^target-{name}", "definition": {"max-length": 1, "overflow": "reject-publish", **keys}}, 201)
         open_channel(t, receiver, vhost=vhost).queue(f"target-{name}", durable=True, arguments=kind)
         open_channel(t, sender, vhost=vhost).queue(name, durable=True, arguments=expiring_to(f"target-{name}"))
         send(sender, "", name, BODIES, vhost)
@@ -71,7 +71,8 @@ def test_outboxes_are_delivered_by_their_node_and_by_its_backup(t):
     backup, alone = back_up(t, mq1)["path"], t.node("alone", options=group.options, start=False)
     restore(t, backup, alone)
     alone.start(WITHIN)
-    mq1.api("DELETE", "policies/%2F/full", status=204)
+    for name in ("classic", "quorum"):
+        mq1.api("DELETE", f"policies/%2F/full-{name}", status=204)
     for node in (mq2, alone):
         for queue in ("target-classic", "target-quorum"):
             require(read(node, queue, len(BODIES)) == BODIES, f"{queue} has all messages in order")
