@@ -7,7 +7,7 @@ import struct
 import threading
 
 from harness import equal, poll
-from link_stage import WITHIN, numbers, posthorn_site, rejecting, two_sites, wire
+from link_stage import FAST_LOGINS, WITHIN, numbers, posthorn_site, rejecting, site, two_sites, wire
 from migration import operator
 
 NO_RETURNS = {"x-queue-type": "quorum", "x-delivery-limit": 0}
@@ -90,8 +90,11 @@ def test_a_link_keeps_its_messages_while_the_destination_is_unreachable(t):
 
 
 def blocked_migration(t, arguments):
-    """The queue `fine` has 5 messages. `orders` has 10, of which the first is too large."""
-    new, old = posthorn_site(t, options=SMALL), posthorn_site(t, "old")
+    """The queue `fine` has 5 messages. `orders` has 10, of which the first is too large.
+
+    As in RabbitMQ, the source erases a message at its delivery limit."""
+    new = posthorn_site(t, options=SMALL)
+    old = site(t, t.node("old", options=[*FAST_LOGINS, "--node-name", "old"], faulty=True, environment={"POSTHORN_FAULT": "limit_erases"}))
     old.declare("orders", arguments, [LARGE, *numbers(9)])
     old.declare("fine", rejecting(5), numbers(5))
     relay, shell = strict_source(t, old.node), operator(t, new.node, "guest")
@@ -114,7 +117,7 @@ def test_finish_names_the_size_limit_and_counts(t):
 def test_finish_fails_if_returned_messages_vanish(t):
     new, _, relay, shell = blocked_migration(t, NO_RETURNS)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        done = pool.submit(shell.run, *FINISH, code=1, says=["15 messages left the source, and 5 arrived", "10 messages of queue 'orders'", "have vanished"])
+        done = pool.submit(shell.run, *FINISH, code=1, says=["15 messages left the source, and 14 arrived", "1 message of queue 'orders'", "have vanished"])
         poll("one shovel is left, and holds its queue", lambda: [each["pending"] for each in new.api("GET", "shovels")] == [10], WITHIN)
         relay.cut()
         done.result()
@@ -123,4 +126,4 @@ def test_finish_fails_if_returned_messages_vanish(t):
 
 def test_finish_notices_messages_that_vanish_when_it_gives_up(t):
     shell = blocked_migration(t, NO_RETURNS)[-1]
-    shell.run(*FINISH, "--timeout", "4", code=1, says=["10 messages of queue 'orders'", "have vanished"])
+    shell.run(*FINISH, "--timeout", "4", code=1, says=["1 message of queue 'orders'", "have vanished"])

@@ -7,6 +7,7 @@ import stomp_clients
 from behaviours_stage import bodies
 from harness import equal, poll, require
 from link_stage import WITHIN, eventually, numbers, posthorn_site, rejecting
+from migration import operator
 from replicas import QUORUM
 from subscriptions import shop
 from worker_client import worker
@@ -59,11 +60,13 @@ def test_a_consumer_that_fails_at_the_first_message_uses_up_only_its_limit(t):
     for fail in (drops_its_connection, fails_in_pika, fails_its_link):
         for kind in ("quorum", "classic"):
             here.declare("jobs", {"x-queue-type": kind, "x-delivery-limit": 2}, numbers(10))
-            for left in (10, 10, 9):
+            # A quorum queue puts the rejected messages in front, so that another one is the first each time.
+            stopped = 0 if kind == "quorum" and fail is not drops_its_connection else 1
+            for left in (10, 10, 10 - stopped):
                 fail(here)
                 eventually(f"{kind} after {fail.__name__}", lambda: here.counts("jobs"), (left, 0))
-            equal(take_kept(here, 1), [(b"0", "delivery_limit", "jobs")])
-            equal(sorted(bodies(here.take("jobs", 9))), numbers(1, 10))
+            equal(take_kept(here, stopped), [(b"0", "delivery_limit", "jobs")] * stopped)
+            equal(sorted(bodies(here.take("jobs", 10 - stopped))), numbers(stopped, 10))
             here.channel.call("queue.delete", queue="jobs")
 
 
@@ -75,7 +78,7 @@ def test_dead_letters_without_a_route_are_kept_and_can_be_sent_back(t):
         here.wait_stored(queue, 0)
     here.wait_ready(KEPT, 2)
     here.restart()
-    here.node.posthorn("messages", "send-back", KEPT, "--yes")
+    operator(t, here.node).run("messages", "send-back", KEPT)
     for queue in ("missing", "unbound"):
         here.expect(queue, [queue.encode()])
     here.declare("old", {"x-message-ttl": 0, **TO_DEAD}, [b"old"])
