@@ -174,7 +174,7 @@ TEST_CASE("consumers keep what they hold, final answers count, and the rest goes
   const auto got = b.taken();
   REQUIRE(bodies_of(got) == texts{"5"});
   CHECK(got.front().redelivered);
-  CHECK(b.node.broker().context().counters.dead_lettered->value() == 1);
+  CHECK(b.q->dead_waiting == 1);  // The bench has no virtual host that could take the letter.
   b.q->post(take_over{std::make_shared<claims>(claims{{}, {{{9}, outcome::acknowledged, {{{5}, {7}}}}}})});
   b.q->post(release_holders{{{102}}});
   b.acknowledge(101, {{1}, {2}});
