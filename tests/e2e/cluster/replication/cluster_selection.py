@@ -4,7 +4,7 @@ from cluster_exchanges import NO_SPREAD
 from cluster_harness import cluster
 from harness import equal, require
 from older_release import upgrade
-from replicas import lead_from, transfer, wait_whole
+from replicas import lead_from, transfer, wait_replicated, wait_whole
 from selection import AN_HOUR, client, counted, fill
 
 ODD = {"x-selector": "n % 2 = 1"}
@@ -58,6 +58,7 @@ def test_selectors_and_browsers_through_an_upgrade(t, older):
     for node in (three, one):
         open_channel(t, node).bind("q", "amq.topic", "old", **ODD)
     upgrade(t, group, three)
+    wait_replicated(one, "q")
     user = client(t, three)
     user.channel.queue_bind("q", "amq.topic", "new", arguments=ODD)
     for key, number in (("old", 2), ("new", 3), ("new", 4)):

@@ -11,7 +11,7 @@ from cluster_standby import add_standbys, promote_when_alone, start_following, w
 from cluster_turns import ledger_nodes, runner_of
 from harness import closes, equal, poll, require, skip
 from older_release import upgrade
-from replicas import WITHIN, lead_from, leader_of, wait_whole
+from replicas import WITHIN, lead_from, leader_of, wait_replicated, wait_whole
 from transacted_clients import COMMITTED, REFUSED, UNKNOWN, amqp091_session, amqp10_session, begin_move, move
 from transfers import OPTIONS, REPLICATED, ROUTES, content, declare, transfers
 from turn_ledger import declare_turns, tell
@@ -197,6 +197,7 @@ def test_commits_are_atomic_through_an_upgrade(t, older):
     begun_before = amqp091_session(new)
     begun_before.publish(target, b"begun before")
     upgrade(t, group, old)
+    wait_replicated(new, *sources, full, probe)
     wait_whole(group)
     equal((move(amqp091_session(new), [], [probe, full]), content(new, probe)), (REFUSED, []), "a refused commit after the upgrade")
     equal(move(begun_before, sources, [target]), COMMITTED)
