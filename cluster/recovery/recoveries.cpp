@@ -3,6 +3,7 @@
 #include "access/promotion.hpp"
 #include "base/readable_text.hpp"
 #include "broker/broker.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "cluster/links/periodic_work.hpp"
@@ -422,20 +423,34 @@ void recoveries::empty_outboxes(group_id group, replica_end end) {
   read(group, std::move(what), [this, group](const auto&) { emptied_.insert(group); });
 }
 
-// A receiver that is not found was deleted.
+// A queue that is not found was deleted, and a client has ended. An actor may get its kind later, so its letter is kept.
+// Without room for that, the rest stays in the lost group's outbox and is tried again.
 void recoveries::pass_on(const std::vector<loaded_message>& letters,
                          const std::function<void()>& done) const {
   auto& node = with_.node;
   auto sent = std::make_shared<outgoing>();
-  for (const auto& one : letters) {
-    const auto letter = decrypt_addressed(one.message, node.store.keys());
+  for (auto one = letters.begin(); one != letters.end(); ++one) {
+    const auto letter = decrypt_addressed(one->message, node.store.keys());
     if (!letter)
       return node.on_store_failure("cannot read from the store: an outbox: " + letter.error().text);
     const auto queue = address_on(letter->to);
     auto to = queue ? with_.addresses.port_at(with_.addresses.latest(*queue)) : nullptr;
     if (!to) to = node.actors->find(letter->to);
-    if (!to || !letter->message || !sent->add(*node.journal, *to, letter->message, node.now()))
+    if (to && letter->message && sent->add(*node.journal, *to, letter->message, node.now())) continue;
+    if (queue || !letter->message || is_name_of_client(letter->to)) {
       node.counters.unroutable->inc();
+      continue;
+    }
+    const auto vhost = node.actors_vhost.lock();
+    const keeping why{keep_reason::no_kind, letter->to, "it was on its way from a lost group"};
+    if (vhost &&
+        keep(node, *vhost, *node.journal, *sent, *letter->message, why, node.now()) == keep_outcome::kept)
+      continue;
+    const auto retry = [this, rest = std::vector<loaded_message>{one, letters.end()}, done] {
+      pass_on(rest, done);
+    };
+    return send(std::move(sent),
+                [this, retry] { with_.network.after(1s, [back = back_, retry] { back->post(retry); }); });
   }
   send(std::move(sent), done);
 }
