@@ -152,8 +152,8 @@ void conversions::go_on() {
 // Idle queues come first. The others take turns, since some may never be idle.
 void conversions::pause() {
   std::vector<std::tuple<bool, bool, mailbox_id, std::shared_ptr<queue_port>>> ranked;
-  for (auto& port : find_waiting())
-    ranked.emplace_back(port->held != 0, port->id <= last_asked_, port->id, std::move(port));
+  for (const auto& port : find_waiting())
+    ranked.emplace_back(port->held != 0, port->id <= last_asked_, port->id, port);
   std::sort(ranked.begin(), ranked.end());
   obstacle_.clear();
   std::uint64_t taken = 0;
