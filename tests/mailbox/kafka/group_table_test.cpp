@@ -350,6 +350,9 @@ TEST_CASE("in random histories, every request gets one reply and every generatio
                 answer.assignment);
     }
     assigned_count += assigned.size();
+    REQUIRE(r.committed(0) == 1);
+    r.topic.id[0] = std::byte{1};
+    r.pass(day);
     REQUIRE(r.stored.empty());
     REQUIRE(r.table.size() == 0);
   }
