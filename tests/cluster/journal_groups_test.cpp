@@ -259,6 +259,8 @@ TEST_CASE("a replica gets entries after a short absence, and a copy under load a
   }
   SECTION("half of a copy never leads, and is enough to elect another") {
     at.run_for(ms{150});
+    // A replica whose last write is torn elects nobody until all voters have answered.
+    REQUIRE(at.run_until(ms{50}, [&at] { return at[2].writes.empty(); }));
     REQUIRE(disk.erase_count > disk.copy_count);
     at.kill(0);
     at.kill(2);
