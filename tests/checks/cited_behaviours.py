@@ -15,7 +15,7 @@ from pathlib import Path
 from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
-COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 30, "link": 11, "amqp10": 15, "zmtp": 6}
+COUNTS = {"mqtt": 24, "stomp": 13, "kafka": 30, "link": 13, "amqp10": 15, "zmtp": 6}
 PAGE = "docs/reference/compatibility.md"
 NAMES = {"mqtt": "MQTT", "stomp": "STOMP", "kafka": "Kafka", "link": "Link", "amqp10": "AMQP 1.0", "zmtp": "ZeroMQ"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
