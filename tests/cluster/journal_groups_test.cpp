@@ -243,12 +243,17 @@ TEST_CASE("a replica gets entries after a short absence, and a copy under load a
           "[groups]") {
   busy_group at;
   auto& disk = at.hosts[2].disk;
-  at.kill(2);
+  // After a torn write, a replica elects nobody until it has caught up, or all voters have answered.
+  const auto kill_between_writes = [&at] {
+    REQUIRE(at.run_until(ms{100}, [&at] { return at[2].writes.empty(); }));
+    at.kill(2);
+  };
+  kill_between_writes();
   at.run_for(ms{80});
   at.start(2);
   at.run_for(ms{200});
   CHECK(disk.erase_count == 0);
-  at.kill(2);
+  kill_between_writes();
   at.run_for(ms{1000});
   at.start(2);
   SECTION("the copy takes longer than the leader keeps entries") {
@@ -259,11 +264,9 @@ TEST_CASE("a replica gets entries after a short absence, and a copy under load a
   }
   SECTION("half of a copy never leads, and is enough to elect another") {
     at.run_for(ms{150});
-    // A replica whose last write is torn elects nobody until all voters have answered.
-    REQUIRE(at.run_until(ms{50}, [&at] { return at[2].writes.empty(); }));
+    kill_between_writes();
     REQUIRE(disk.erase_count > disk.copy_count);
     at.kill(0);
-    at.kill(2);
     at.start(2);
     CHECK(at.run_until(ms{2000}, [&at] { return at.has_lease(1); }));
     at.start(0);
