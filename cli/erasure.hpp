@@ -14,7 +14,7 @@
 
 namespace posthorn {
 
-// What would be erased, such as "100 messages of the queue 'orders'". It is empty if nothing would, also for an object
+// Describes what would be erased, such as "100 messages of the queue 'orders'". It is empty if nothing would, also for an object
 // that does not exist: the command itself reports that.
 using loss = result<std::string>;
 

@@ -14,7 +14,7 @@ namespace posthorn {
 
 inline constexpr std::string_view kept_queue = "amq.kept";
 
-// Why a message is kept. The name stands in its `x-death`.
+// The reason for keeping a message. Its name appears in the message's `x-death`.
 enum class keep_reason : std::uint8_t {
   no_queue,        // The queue or actor that it names does not exist.
   refused,         // The node has refused it, and its protocol cannot tell the sender.

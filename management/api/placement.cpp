@@ -36,7 +36,7 @@ constexpr std::chrono::milliseconds repeat_pause{500}, repeat_time_max{15'000};
 // A request for actors waits so long for an election, as after a service's first deploy.
 constexpr std::chrono::milliseconds election_poll_interval{100}, election_time_max{5000};
 
-// The pause begins on the server's threads, which no longer run when its door has closed.
+// The pause begins on the server's threads, which no longer run once it has stopped.
 template <class Handler>
 std::function<void(responder)> after_pause(std::chrono::milliseconds pause, Handler run, const call& asked) {
   return postponed(
