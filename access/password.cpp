@@ -105,23 +105,6 @@ std::optional<std::array<char, crypto_pwhash_STRBYTES>> as_sodium_text(std::stri
 
 }  // namespace
 
-secret::secret(secret&& other) noexcept : text_(other.text_) { other.wipe(); }
-
-secret& secret::operator=(secret&& other) noexcept {
-  if (this != &other) {
-    wipe();
-    text_ = other.text_;
-    other.wipe();
-  }
-  return *this;
-}
-
-void secret::wipe() noexcept {
-  text_.resize(text_.capacity());  // a text that was longer once
-  sodium_memzero(text_.data(), text_.size());
-  text_.clear();
-}
-
 result<password_hash> password_hash::of(const secret& password, password_cost cost, scheme how) {
   start_sodium();
   if (password.empty()) return refused("the password must not be empty");

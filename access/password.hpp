@@ -26,6 +26,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "base/secret.hpp"
 
 #include <array>
 #include <chrono>
@@ -39,25 +40,6 @@
 #include <utility>
 
 namespace posthorn {
-
-// A text that is wiped from memory at its end, and that nothing prints.
-class secret {
-public:
-  secret() noexcept = default;
-  explicit secret(std::string text) noexcept : text_(std::move(text)) {}
-  secret(secret&& other) noexcept;
-  secret& operator=(secret&& other) noexcept;
-  ~secret() { wipe(); }
-
-  // For whoever has to look inside. Valid as long as this is.
-  [[nodiscard]] std::string_view reveal() const noexcept { return text_; }
-  [[nodiscard]] bool empty() const noexcept { return text_.empty(); }
-
-private:
-  void wipe() noexcept;
-
-  std::string text_;
-};
 
 inline constexpr std::uint32_t scram_iteration_count = 8192;
 

@@ -22,7 +22,7 @@ base = static_library('base',
   'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'downtime.cpp', 'json.cpp', 'json_members.cpp', 'json_numbers.cpp', 'json_arena.cpp', 'json_parse.cpp', 'json_text.cpp',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
   'pem_file.cpp', 'typed_text.cpp', 'url.cpp', 'utf8.cpp',
-  'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret_key.cpp', 'wrapped_key.cpp',
+  'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret.cpp', 'secret_key.cpp', 'wrapped_key.cpp',
   include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep, capnp_dep, backtrace_dep],
   cpp_args: backtrace_args, override_options: hot_code)
 base_dep = declare_dependency(link_with: base, include_directories: root_inc,
