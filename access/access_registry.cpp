@@ -376,7 +376,16 @@ result<access_answer> access_registry::apply(const import_definitions& c, touche
   // In this order: what comes later names what came before.
   auto taken = import_vhosts(all, report, out);
   taken += import_users(all, report, out);
-  taken += import_rules(c, report, out);
+  std::vector<std::string> unapplied;
+  for (const auto& p : all.topic_permissions) {
+    // The name of the user or the virtual host may be misspelled, and the intended user would be unrestricted.
+    if (const auto put = apply(put_topic_permissions{p.user, p.vhost, p.exchange, p.given}, out); !put) {
+      unapplied.push_back("topic permissions of user " + in_quotes(shortened(p.user)) + " in virtual host " +
+                          in_quotes(shortened(p.vhost)) + ": " + put.error().text);
+    }
+  }
+  if (!unapplied.empty()) return restriction_error(unapplied);
+  taken += all.topic_permissions.size() + import_rules(c, report, out);
   taken += import_parameters(c, report, out);
   taken += import_services(c, report, out);
   taken += import_builtins(c, report, out);
@@ -500,10 +509,6 @@ std::size_t access_registry::import_rules(const import_definitions& c, import_re
   for (const auto& p : all.permissions) {
     note(apply(put_permissions{p.user, p.vhost, p.given}, out),
          [&] { return "permissions of user " + in_quotes(shortened(p.user)) + in(p.vhost); });
-  }
-  for (const auto& p : all.topic_permissions) {
-    note(apply(put_topic_permissions{p.user, p.vhost, p.exchange, p.given}, out),
-         [&] { return "topic permissions of user " + in_quotes(shortened(p.user)) + in(p.vhost); });
   }
   for (const auto& p : all.policies) {
     note(apply(put_policy{p.kind, p.vhost, p.value}, out),

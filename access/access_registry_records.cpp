@@ -306,6 +306,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   if (!wrapped) return damaged(wrapped.error().text);
   auto content = definitions_in(fields);
   put_back_later(content, definitions_in(later));
+  if (!content.invalid_restrictions.empty()) return damaged(content.invalid_restrictions.front());
   if (!content.report.left_out.empty()) return damaged(content.report.left_out.front());
   const auto kind = name.empty() ? '\0' : name.front();
   if (kind == record_kind::vhost) {

@@ -71,6 +71,17 @@ result<std::vector<std::filesystem::path>> files_of_definitions(const std::files
   return out;
 }
 
+// One file may grant a right that a later one restricts, so the later ones are checked before the first is imported.
+result<void> check_later_files(const std::vector<std::filesystem::path>& files) {
+  for (std::size_t i = 1; i < files.size(); ++i) {
+    const auto octets = whole_input(files[i].string());
+    if (!octets) return refused("access.definitions: " + octets.error().text);
+    if (const auto read = definitions_of(*octets); !read)
+      return refused("access.definitions: " + files[i].string() + ": " + read.error().text);
+  }
+  return {};
+}
+
 void log_inactive_links(const access_registry& access, node_log& log) {
   for (const auto& vhost : access.vhosts()) {
     for (const auto& link : inactive_links_of(*vhost))
@@ -112,6 +123,7 @@ result<void> first_definitions::load(http::administration& node, node_log& log, 
   bool is_skipped = given && !is_due();
   if (given && !is_skipped) files = files_of_definitions(*given, log);
   if (!files) return files.error();
+  if (auto checked = check_later_files(*files); !checked) return checked;
   for (const auto& file : *files) {
     const auto octets = whole_input(file.string());
     if (!octets) return refused("access.definitions: " + octets.error().text);

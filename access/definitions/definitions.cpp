@@ -40,6 +40,22 @@ constexpr std::array remarks = {"rabbit_version",
                                 "default_queue_type",
                                 "limits"};
 
+bool is_permission_section(std::string_view name) {
+  return name == "permissions" || name == "topic_permissions";
+}
+
+// The users have their limits.
+bool has_restrictions(std::string_view section) {
+  return section == "users" || is_permission_section(section);
+}
+
+bool has_entry_for_user(const json::value& section) {
+  const auto names_user = [](const json::value& entry) {
+    return entry.is_object() && entry.get_object().contains("user");
+  };
+  return section.is_array() ? std::ranges::any_of(section.get_array(), names_user) : names_user(section);
+}
+
 class definitions_reader {
 public:
   definitions_reader(const json::object& from, std::optional<std::string_view> vhost)
@@ -110,9 +126,11 @@ private:
       }
       const auto meant = closest_word(name, sections);
       const auto start = "the section '" + shortened(name) + "' is not known";
-      if (!meant.empty()) {
-        out_.report.left_out.push_back(start + " and was left out: did you mean '" + std::string{meant} +
-                                       "'?");
+      const auto hint = meant.empty() ? "" : ": did you mean '" + std::string{meant} + "'?";
+      if (!is_none(&value) && (has_restrictions(meant) || has_entry_for_user(value))) {
+        out_.invalid_restrictions.push_back(start + (meant.empty() ? ", and names a user" : hint));
+      } else if (!meant.empty()) {
+        leave_out(start + " and was left out" + hint);
       } else if (!is_none(&value)) {
         out_.report.left_out.push_back(start + ": it does nothing, and is kept for an export");
         out_.unread[key] = value;
@@ -124,7 +142,7 @@ private:
   const json::array* list_of_section(std::string_view name) {
     const auto* value = from_.if_contains(json::string_view{name.data(), name.size()});
     if (is_none(value)) return nullptr;
-    if (!value->is_array()) out_.report.left_out.push_back(std::string{name} + " is not a list");
+    if (!value->is_array()) leave_out(std::string{name} + " is not a list", has_restrictions(name));
     return value->if_array();
   }
 
@@ -135,14 +153,19 @@ private:
     for (std::size_t i = 0; i < list->size(); ++i) {
       const auto* fields = (*list)[i].if_object();
       if (fields == nullptr) {
-        out_.report.left_out.push_back(std::string{name} + "[" + std::to_string(i) + "] is not an object");
+        leave_out(std::string{name} + "[" + std::to_string(i) + "] is not an object",
+                  is_permission_section(name));
         continue;
       }
       const definitions_entry e{name, i, *fields};
       if (const auto slip = e.misspelled(fields_known)) warn(e, *slip);
       if (const auto done = (this->*read)(e); !done)
-        out_.report.left_out.push_back(e.named(done.error().text));
+        leave_out(e.named(done.error().text), is_permission_section(name));
     }
+  }
+
+  void leave_out(std::string why, bool is_restriction = false) {
+    (is_restriction ? out_.invalid_restrictions : out_.report.left_out).push_back(std::move(why));
   }
 
   void warn(const definitions_entry& e, std::string_view what) {
@@ -173,6 +196,7 @@ private:
     out.value.name = std::move(*name);
     out.value.tags = tags_of(e);
     read_password(e, out);
+    if (const auto slip = e.misspelled({"limits"})) leave_out(e.named(*slip), /*is_restriction=*/true);
     if (const auto* value = e.find("limits"); !is_none(value)) {
       const auto limits = user_limits_of(known_limits(e, *value, {"max-connections", "max-channels"}));
       if (limits) out.value.limits = *limits;
@@ -252,7 +276,7 @@ private:
                             std::initializer_list<std::string_view> known) {
     json::object out;
     if (!value.is_object()) {
-      warn(e, "the limits are not an object, and were left out");
+      leave_out(e.named("the limits are not an object"), /*is_restriction=*/true);
       return out;
     }
     for (const auto& [key, limit] : value.get_object()) {
@@ -263,8 +287,9 @@ private:
       if (is_known && number) {
         out[key] = *number;
       } else {
-        warn(e, "the limit '" + shortened(name) + (is_known ? "' is not an integer" : "' is not known") +
-                    ", and was left out");
+        leave_out(
+            e.named("the limit '" + shortened(name) + (is_known ? "' is not an integer" : "' is not known")),
+            /*is_restriction=*/true);
       }
     }
     return out;
@@ -334,9 +359,8 @@ private:
     }
     definitions::permissions_entry out{
         std::move(*user), std::move(*vhost), {std::move(*configure), std::move(*write), std::move(*read)}};
-    if (const auto checked = vhost_permissions{out.user, out.vhost}.set(out.given); !checked) {
-      return set_aside(e, "permissions", checked.error().text);
-    }
+    if (const auto checked = vhost_permissions{out.user, out.vhost}.set(out.given); !checked)
+      return checked.error();
     out_.permissions.push_back(std::move(out));
     return {};
   }
@@ -349,9 +373,8 @@ private:
     }
     definitions::topic_permissions_entry out{
         std::move(*user), std::move(*vhost), std::move(*exchange), {std::move(*write), std::move(*read)}};
-    if (const auto checked = vhost_permissions{out.user, out.vhost}.set(out.exchange, out.given); !checked) {
-      return set_aside(e, "topic_permissions", checked.error().text);
-    }
+    if (const auto checked = vhost_permissions{out.user, out.vhost}.set(out.exchange, out.given); !checked)
+      return checked.error();
     out_.topic_permissions.push_back(std::move(out));
     return {};
   }
@@ -504,6 +527,18 @@ json::array parameters_of(const definitions& all) {
   return out;
 }
 
+error restriction_error(const std::vector<std::string>& reasons) {
+  constexpr std::size_t shown_max = 10;
+  std::string text =
+      "nothing was imported, because skipping a permission or a limit could leave a user with too many "
+      "rights. "
+      "Correct or remove these entries: ";
+  for (std::size_t i = 0; i < std::min(shown_max, reasons.size()); ++i)
+    text.append(i == 0 ? "" : "; ").append(reasons[i]);
+  if (reasons.size() > shown_max) text += "; and " + std::to_string(reasons.size() - shown_max) + " more";
+  return refused(std::move(text));
+}
+
 definitions definitions_in(const json::object& file, std::optional<std::string_view> vhost) {
   return definitions_reader{file, vhost}.run();
 }
@@ -517,9 +552,14 @@ result<definitions> definitions_of(std::string_view octets, std::optional<std::s
   if (fields == nullptr) return refused("the definitions are not a JSON object");
   auto out = definitions_in(*fields, vhost);
   for (const auto name : repeated_names(*text)) {
-    out.report.left_out.push_back("the section '" + shortened(name) +
-                                  "' appears more than once: only the last was used");
+    const auto why = "the section '" + shortened(name) + "' appears more than once";
+    if (has_restrictions(name)) {
+      out.invalid_restrictions.push_back(why);
+    } else {
+      out.report.left_out.push_back(why + ": only the last was used");
+    }
   }
+  if (!out.invalid_restrictions.empty()) return restriction_error(out.invalid_restrictions);
   return out;
 }
 

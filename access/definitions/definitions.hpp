@@ -22,7 +22,10 @@
 // Such a file comes from another broker, another version or another program, and one entry that is of no use here spoils
 // nothing: it is left out, and said to be, with the reason ("policies[2] 'p': ..."). What is no mistake but means nothing here
 // (a pattern that cannot be matched in linear time, a section of a plugin) stands in `unread`, so that the next export has it
-// again. Only what is no JSON object is refused as a whole. That a permission's user is not there, whoever imports finds out.
+// again. That a permission's user is not there, whoever imports finds out.
+//
+// A *restriction* is a permission, a topic permission, or a limit of a user or a virtual host. Skipping one would leave a user
+// with more rights than the file means, so one that cannot be read fails the whole file.
 //
 // Threads   plain values.
 #pragma once
@@ -104,15 +107,20 @@ struct definitions {
   bool is_from_rabbitmq_3 = false;
   std::vector<stored_service> services{};
   std::vector<builtin_entry> builtins{};
+  // A sentence for each restriction that could not be read. The definitions must not be imported if there is one.
+  std::vector<std::string> invalid_restrictions{};
 };
 
 // `octets` is a file as it was saved (base/saved_text.hpp). `vhost` is for what names none, as in a file that was exported
-// from one virtual host; without it, that is a mistake.
+// from one virtual host; without it, that is a mistake. Returns `refused` if the file has an invalid restriction.
 [[nodiscard]] result<definitions> definitions_of(std::string_view octets,
                                                  std::optional<std::string_view> vhost = std::nullopt);
-// The same of what was parsed already.
+// The same of what was parsed already. The caller must check `invalid_restrictions`.
 [[nodiscard]] definitions definitions_in(const boost::json::object& file,
                                          std::optional<std::string_view> vhost = std::nullopt);
+
+// Returns the error of a file with these invalid restrictions.
+[[nodiscard]] error restriction_error(const std::vector<std::string>& reasons);
 
 // In RabbitMQ's format, with what was kept unread; a password that waits to be hashed is left out. `version` is the RabbitMQ
 // whose behaviour this is.

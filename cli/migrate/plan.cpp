@@ -84,8 +84,10 @@ class planner {
 public:
   planner(const vhost_names& vhosts, const snapshot& source, const snapshot& target)
       : vhosts_{vhosts}, source_{source}, target_{target} {
-    for (const auto& each : source.section("permissions")) {
-      if (is_in_scope(each)) users_.insert(text_at(each, "user"));
+    for (const auto* section : {"permissions", "topic_permissions"}) {
+      for (const auto& each : source.section(section)) {
+        if (is_in_scope(each)) users_.insert(text_at(each, "user"));
+      }
     }
     for (const auto& each : target.queues) used_vhosts_.insert(text_at(each, "vhost"));
     for (const auto& each : records_in(target.parameters)) used_vhosts_.insert(each.first);
@@ -135,6 +137,9 @@ private:
       }
     }
     auto read = definitions_in(file);
+    for (const auto& text : read.invalid_restrictions)
+      out_.obstacles.push_back("a permission or a limit cannot be copied, so change it on the source: " +
+                               text);
     for (auto& text : read.report.left_out)
       out_.warnings.push_back("not copied: " + text.substr(0, text.rfind("; it is kept for an export")));
     for (auto& text : read.report.warnings) {

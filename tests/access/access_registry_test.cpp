@@ -183,6 +183,21 @@ TEST_CASE("a file of which nothing can be taken is refused, and changes nothing"
   CHECK(touched.empty());
 }
 
+TEST_CASE("a topic permission for an unknown user fails its file, which changes nothing", "[access]") {
+  auto made = first();
+  auto file = definitions_of(R"({"users": [{"name": "intern"}],
+    "permissions": [{"user": "intern", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}],
+    "topic_permissions": [{"user": "intren", "vhost": "/", "exchange": "amq.topic", "write": "", "read": ""}]})");
+  REQUIRE(file.has_value());
+  access_registry::touched touched;
+  const auto done =
+      made.on(import_definitions{std::make_shared<const definitions>(std::move(*file))}, touched);
+  REQUIRE(done.has_error());
+  CHECK(done.error().text.find("there is no user 'intren'") != std::string::npos);
+  CHECK(touched.empty());
+  CHECK(made.users().find("intern") == nullptr);
+}
+
 TEST_CASE("a file whose hashes cannot be checked locks nobody out", "[access]") {
   auto made = first();
   const auto import = [&](const std::string& hash) {

@@ -2,8 +2,9 @@
 //
 // A file is taken as far as it can be (definitions_import.hpp), and answered with 204. What was left out stands in headers called
 // Warning; with `?report=true`, which is Posthorn's own, the answer is 200 and {"taken": NUMBER, "left_out": [TEXT, …],
-// "warnings": [TEXT, …]}. 400: the file is of no use as a whole, and nothing has changed. `?report=objects` adds "objects"
-// (import_outcomes.hpp). While an import runs, GET /api/imports says how far it is, with the `?id=` that its sender gave.
+// "warnings": [TEXT, …]}. 400: the file is unusable or has an invalid restriction, and nothing has changed.
+// `?report=objects` adds "objects" (import_outcomes.hpp). While an import runs, GET /api/imports says how far it is, with the
+// `?id=` that its sender gave.
 #include "access/definitions/unlimited_queues.hpp"
 #include "base/version.hpp"
 #include "mailbox/queue/balance.hpp"

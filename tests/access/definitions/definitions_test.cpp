@@ -167,7 +167,6 @@ TEST_CASE("what is no JSON object is refused as a whole", "[access]") {
 }
 
 TEST_CASE("an entry with a mistake is left out, and told with where it stands", "[access]") {
-  CHECK(complaint(R"({"users":5})") == "users is not a list");
   CHECK(complaint(R"({"queues":5})") == "queues is not a list");
   CHECK(complaint(R"({"users":[5]})") == "users[0] is not an object");
   CHECK(complaint(R"({"users":[{"name":"a","tags":[]},{}]})") == "users[1]: the field 'name' is missing");
@@ -175,8 +174,6 @@ TEST_CASE("an entry with a mistake is left out, and told with where it stands", 
   CHECK(complaint(R"({"users":[{"name":5,"tags":[]}]})") == "users[0]: the field 'name' is not a string");
   CHECK(complaint(R"({"users":[{"name":"","tags":[]}]})") == "users[0] '': a user must have a name");
   CHECK(complaint(R"({"vhosts":[{}]})") == "vhosts[0]: the field 'name' is missing");
-  CHECK(complaint(R"({"topic_permissions":[{"user":"u","vhost":"v","write":"","read":""}]})") ==
-        "topic_permissions[0] 'u': the field 'exchange' is missing");
   CHECK(complaint(R"({"parameters":[{"component":"operator_policy","vhost":"v","name":"q","value":5}]})") ==
         "parameters[0] 'q': the field 'value' is not an object");
 }
@@ -224,21 +221,45 @@ TEST_CASE("a policy of a plugin keeps the keys that mean something, and is expor
 TEST_CASE("patterns that cannot be matched are kept for an export", "[access]") {
   constexpr auto text = R"json({
     "policies":[{"vhost":"v","name":"q","pattern":"^(.*(?<!_error))?$","definition":{"max-length":1}}],
-    "permissions":[{"user":"u","vhost":"v","configure":"(a)\\1","write":"","read":""}],
     "parameters":[{"component":"operator_policy","vhost":"v","name":"o",
                    "value":{"pattern":"(?=a)b(?=c)","definition":{"max-length":1}}}]})json";
   const auto all = read(text);
   CHECK(all.policies.empty());
-  CHECK(all.permissions.empty());
-  REQUIRE(all.report.left_out.size() == 3);
-  CHECK(all.report.left_out[0].starts_with("permissions[0] 'u': the configure permission"));
-  CHECK(all.report.left_out[1].starts_with(
+  REQUIRE(all.report.left_out.size() == 2);
+  CHECK(all.report.left_out[0].starts_with(
       "policies[0] 'q': pattern should be regular expression but is invalid"));
-  CHECK(all.report.left_out[1].ends_with("; it is kept for an export"));
+  CHECK(all.report.left_out[0].ends_with("; it is kept for an export"));
   const auto written = to_json(all, "");
-  for (const auto* section : {"policies", "permissions", "parameters"}) {
+  for (const auto* section : {"policies", "parameters"}) {
     CHECK(written.at(section) == json::parse(text).at(section));
   }
+}
+
+TEST_CASE("a file with a restriction that cannot be read is refused as a whole", "[access]") {
+  const std::pair<const char*, const char*> files[] = {
+      {R"json({"permissions":[{"user":"u","vhost":"v","configure":"(a)\\1","write":"","read":""}]})json",
+       "permissions[0] 'u': the configure permission"},
+      {R"json({"topic_permissions":[{"user":"u","vhost":"v","exchange":"e","write":"","read":"a(?<!b)"}]})json",
+       "topic_permissions[0] 'u': "},
+      {R"({"topic_permissions":[{"user":"u","vhost":"v","write":"","read":""}]})", "'exchange' is missing"},
+      {R"({"topic_permissions":[5]})", "topic_permissions[0] is not an object"},
+      {R"({"topic_permissions":{"user":"u"}})", "topic_permissions is not a list"},
+      {R"({"topic_permissions":[{}],"topic_permissions":[]})", "appears more than once"},
+      {R"({"topic-permissions":[{}]})", "did you mean 'topic_permissions'?"},
+      {R"({"topic_rules":[{"user":"u"}]})", "'topic_rules' is not known, and names a user"},
+      {R"({"users":5})", "users is not a list"},
+      {R"({"users":[{"name":"u","limit":{"max-channels":1}}]})", "did you mean 'limits'?"},
+      {R"({"users":[{"name":"u","limits":5}]})", "the limits are not an object"},
+      {R"({"users":[{"name":"u","limits":{"max-channels":"few"}}]})", "'max-channels' is not an integer"},
+      {R"({"vhosts":[{"name":"v","limits":{"max_queues":1}}]})", "'max_queues' is not known"}};
+  for (const auto& [file, reason] : files) {
+    INFO(file);
+    const auto all = definitions_of(file);
+    REQUIRE(all.has_error());
+    CHECK(all.error().text.starts_with("nothing was imported"));
+    CHECK(all.error().text.find(reason) != std::string::npos);
+  }
+  CHECK(definitions_of(R"({"topic-permissions":[]})").has_value());
 }
 
 TEST_CASE("a user whose password cannot be checked is there, and cannot log in", "[access]") {

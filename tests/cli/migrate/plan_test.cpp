@@ -58,6 +58,15 @@ TEST_CASE("a plan needs permissions only in the chosen virtual hosts, and copies
   CHECK(plan_migration({"/", "closed", "partly", "missing"}, source, target).obstacles.size() == 3);
 }
 
+TEST_CASE("a restriction that cannot be copied is an obstacle", "[migrate]") {
+  const auto source = broker_with(R"json({"users": [{"name": "anna"}],
+      "permissions": [{"user": "anna", "configure": ".*", "write": ".*", "read": ".*"}],
+      "topic_permissions": [{"user": "anna", "vhost": "/", "exchange": "e", "write": "", "read": "a(?<!b)"}]})json");
+  const auto planned = plan_migration(root, source, broker_with("{}"));
+  REQUIRE(planned.obstacles.size() == 1);
+  CHECK(planned.obstacles[0].find("topic_permissions[0] 'anna'") != std::string::npos);
+}
+
 TEST_CASE("only an unused virtual host takes the source's settings", "[migrate]") {
   const auto source = broker_with(R"({"vhosts": [{"name": "/", "default_queue_type": "quorum"}]})");
   CHECK(plan_migration(root, source, broker_with("{}")).to_import.contains("vhosts"));
