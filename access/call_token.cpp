@@ -40,6 +40,12 @@ std::vector<std::string> token_names(const manifest_part& rule, const char* fiel
   return out;
 }
 
+// Returns true for ASCII characters other than letters and digits.
+constexpr bool is_id_separator(char c) noexcept {
+  const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+  return static_cast<unsigned char>(c) < 0x80 && !is_letter && (c < '0' || c > '9');
+}
+
 token_rule read_token_rule(const boost::json::value& given) {
   const manifest_part from{given, "a rule"};
   token_rule out{token_name(from, "kind")};
@@ -54,11 +60,15 @@ token_rule read_token_rule(const boost::json::value& given) {
   out.is_prefix = from.has("prefix");
   if (out.is_prefix == from.has("id")) from.fail("id", "or 'prefix' is needed, but not both");
   out.id = out.is_prefix ? token_name(from, "prefix", 0) : token_name(from, "id");
+  if (out.is_prefix && !out.id.empty() && !is_id_separator(out.id.back())) {
+    from.fail("prefix", "must end with a separator, as in " + in_quotes(out.id + ':') + ", because " +
+                            in_quotes(out.id) + " would also cover " + in_quotes(out.id + 'x'));
+  }
   out.handlers = token_names(from, "handlers");
   out.outputs = token_names(from, "outputs");
   out.allows_result = from.flag("result");
   out.allows_cancel = from.flag("cancel");
-  if (out.handlers.empty() && out.outputs.empty() && !out.allows_result && !out.allows_cancel)
+  if (!out.allows_calls() && out.outputs.empty())
     throw invalid_manifest{"a rule allows nothing: give it 'handlers', 'outputs', 'result' or 'cancel'"};
   return out;
 }

@@ -21,12 +21,17 @@ namespace posthorn {
 
 struct token_rule {
   std::string kind;
-  std::string id{};  // a whole id, or the start of ids
+  std::string id{};  // a whole id, or a prefix that is empty or ends with a separator
   bool is_prefix = false;
   std::vector<std::string> handlers{}, outputs{};
   bool allows_result = false, allows_cancel = false;
   // A rule for a list or an index has these two, and nothing else but its kind.
   std::string list{}, value{};
+
+  // Returns true if it allows a message, which has the token's subject as its user.
+  [[nodiscard]] bool allows_calls() const noexcept {
+    return !handlers.empty() || allows_result || allows_cancel;
+  }
 
   friend bool operator==(const token_rule&, const token_rule&) = default;
 };

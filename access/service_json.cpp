@@ -136,7 +136,8 @@ void refuse_other_options(const manifest_part& from, const std::vector<std::stri
 }
 
 void read_kind_options(const manifest_part& from, kind_manifest& to) {
-  std::vector<std::string> known{"shardBy", "changes", "deadLetterExchange", "deadLetterKey", "reuse"};
+  std::vector<std::string> known{"shardBy",       "changes", "deadLetterExchange",
+                                 "deadLetterKey", "reuse",   "tokenIssuers"};
   const auto applies = [&](const auto& option) {
     const bool is_own = is_option_of(to, option.kinds);
     if (is_own) known.emplace_back(option.name);
@@ -151,6 +152,7 @@ void read_kind_options(const manifest_part& from, kind_manifest& to) {
   to.changes = from.text_or_empty("changes");
   if (from.has("deadLetterExchange")) to.dead_letter_exchange = from.text("deadLetterExchange");
   if (from.has("deadLetterKey")) to.dead_letter_key = from.text("deadLetterKey");
+  if (from.has("tokenIssuers")) to.token_issuers = read_name_set(from, "tokenIssuers");
   for (const auto& option : number_options) {
     if (applies(option)) from.read_number(option.name, to.*option.field, option.min, option.max);
   }
@@ -235,6 +237,10 @@ json::object kind_options_as_json(const kind_manifest& kind) {
   if (kind.dead_letter_exchange) out["deadLetterExchange"] = json_of_text(*kind.dead_letter_exchange);
   if (kind.dead_letter_key) out["deadLetterKey"] = json_of_text(*kind.dead_letter_key);
   if (kind.reuse != defaults.reuse) out["reuse"] = json_of_text(to_string(kind.reuse));
+  if (kind.token_issuers) {
+    auto& names = out["tokenIssuers"].emplace_array();
+    for (const auto& name : *kind.token_issuers) names.emplace_back(json_of_text(name));
+  }
   return out;
 }
 

@@ -14,6 +14,7 @@
 #include "access/id_reuse.hpp"
 #include "access/output_rule.hpp"
 #include "access/shard_rule.hpp"
+#include "access/token_issuer_list.hpp"
 #include "base/result.hpp"
 
 namespace posthorn {
@@ -75,7 +76,8 @@ struct kind_manifest {
   bool keeps_events = false, drops_handled_failures = false, has_json_changes = false;
   bool handles_untyped = false, handles_errors = false, has_worker_queue = false;
   bool has_tombstones = false;  // This one is for JSON, too.
-  output_rules outputs{};       // So is this one.
+  output_rules outputs{};       // So are these.
+  token_issuer_list token_issuers{};
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 
   // Returns "actor", "workflow" or "activity".

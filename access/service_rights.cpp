@@ -106,6 +106,14 @@ std::optional<refusal> check_manifest_rights(const vhost_access& may, const serv
   return std::nullopt;
 }
 
+bool may_issue_tokens(const vhost_permissions& issuer, std::string_view kind,
+                      const token_issuer_list& listed) {
+  if (listed) return listed->contains(issuer.user());
+  // A user who can replace the handlers gains nothing by claiming a subject.
+  const auto name = std::string{kind} + '/';
+  return issuer.allows(permission::configure, name) && issuer.allows(permission::read, name);
+}
+
 bool may_cancel_run(const vhost_permissions& permissions, std::string_view name) {
   return permissions.allows(permission::configure, name) && permissions.allows(permission::write, name);
 }

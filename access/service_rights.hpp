@@ -18,6 +18,10 @@ namespace posthorn {
                                                            const stored_service* stored,
                                                            const topology& where);
 
+// Returns true if the kind's handlers accept the subjects of this user's call tokens. `issuer` belongs to "/".
+[[nodiscard]] bool may_issue_tokens(const vhost_permissions& issuer, std::string_view kind,
+                                    const token_issuer_list& listed);
+
 // Returns true if the user has write on this name of a worker's actor, or on "KIND/".
 [[nodiscard]] bool may_write_actor(const vhost_permissions& permissions, std::string_view name);
 // Returns true if the permissions on the run's own name suffice, without a tag or write on the default exchange.

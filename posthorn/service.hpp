@@ -56,6 +56,11 @@ public:
     is_strict_ = is_strict;
     return std::move(*this);
   }
+  // The only users whose call tokens may call this service. Default: the users with configure and read on "KIND/".
+  service&& token_issuers(const std::vector<std::string>& users) {
+    token_issuers_.emplace(users.begin(), users.end());
+    return std::move(*this);
+  }
   // Adds a hook around each turn, query, step and activity, and around the code of workflows. The first is the outermost.
   service&& hook(posthorn::hook around) {
     hooks_.push_back(std::move(around));
@@ -75,6 +80,7 @@ private:
   shard_rule rule_{.count = 12};
   std::uint32_t release_ = 0;
   std::optional<bool> is_strict_;
+  token_issuer_list token_issuers_;
   std::vector<posthorn::hook> hooks_;
   detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};
 };

@@ -6,7 +6,8 @@
 //
 // Ownership   a `token_issuer` is a value that must not outlive its client, node or test node.
 // Threads     any but an actor's, because the call blocks.
-// Errors      `refused` for an invalid rule, and for a client that has not logged in as a local user.
+// Errors      `refused` for an invalid rule, for a client that has not logged in as a local user, and for a user whose
+//             tokens a kind does not accept: see `service::token_issuers`.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -36,7 +37,8 @@ public:
   [[nodiscard]] static allow_rule actor(const actor_address<Handle>& which) {
     return actor(which.name());
   }
-  // Selects those of a kind whose ids begin with `start`. An empty one selects all.
+  // Selects those of a kind whose ids begin with `start`. It must end with a separator such as ':'. An empty one
+  // selects all.
   [[nodiscard]] static allow_rule prefix(std::string_view kind, std::string_view start);
   // Allows `stored_states::page` and `count` for one value of a list or an index. Add nothing to such a rule.
   [[nodiscard]] static allow_rule list(std::string_view kind, std::string_view list, const list_value& value);

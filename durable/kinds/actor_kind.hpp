@@ -9,6 +9,7 @@
 
 #include "access/output_rule.hpp"
 #include "access/shard_rule.hpp"
+#include "access/token_issuer_list.hpp"
 #include "actors/supervisor_rules.hpp"
 #include "base/hook.hpp"
 #include "base/result.hpp"
@@ -189,6 +190,7 @@ struct actor_kind {
   std::map<std::string, std::string> promised{};     // the type ids that its handle lists, with their names
   std::shared_ptr<const std::vector<hook>> hooks{};  // those of its service; null if there are none
   output_rules outputs{};
+  token_issuer_list token_issuers{};
 
   // Returns `refused` if it lacks a handler for one of these.
   [[nodiscard]] result<void> check_handle() const;

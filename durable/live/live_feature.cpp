@@ -31,6 +31,19 @@ std::string issuer_of_call(const node_context& node, const control_call& call,
   return name;
 }
 
+// Each call is checked, too. But its holder is not told the cause, so the issuer learns it here.
+void check_kinds_accept(const token_gate& gate, const call_token& token) {
+  for (const auto& rule : token.rules) {
+    if (!rule.allows_calls() || gate.accepts_issuer(rule.kind, token.issuer)) continue;
+    throw call_failure{failure_kind::forbidden,
+                       "the kind " + in_quotes(rule.kind) + " does not accept the tokens of the user " +
+                           in_quotes(token.issuer) +
+                           ": deploy its service with that user in the option tokenIssuers (token_issuers). "
+                           "Without the option, an issuer needs configure and read on " +
+                           in_quotes(rule.kind + '/')};
+  }
+}
+
 void create_token(node_context& node, const control_call& call, const completion& done) {
   auto arguments = call.arguments;
   // Another token does no harm, so a repeated request needs no key.
@@ -39,6 +52,7 @@ void create_token(node_context& node, const control_call& call, const completion
   auto wanted = read_call_token(json_text(arguments));
   if (!wanted) control::throw_invalid(wanted.error().text);
   wanted->issuer = std::move(issuer);
+  check_kinds_accept(node.actors->tokens(), *wanted);
   auto issue = [&node, token = std::move(*wanted), done](const result<access_answer>& keyed) mutable {
     const auto text = keyed ? node.actors->tokens().issue(token) : keyed.error();
     if (!text) return done({{}, call_failure{text.error()}});

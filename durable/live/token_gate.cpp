@@ -1,5 +1,6 @@
 #include "durable/live/token_gate.hpp"
 
+#include "access/service_rights.hpp"
 #include "base/json_members.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
@@ -106,9 +107,19 @@ bool token_gate::is_valid(const token_holder& holder) const {
          (node_.simulated != nullptr || access->users().find(token.issuer));
 }
 
+bool token_gate::accepts_issuer(std::string_view kind, std::string_view issuer) const {
+  // A test node has no users.
+  if (node_.simulated != nullptr) return true;
+  static const token_issuer_list none;
+  const auto known = kinds_of(node_).find_kind(kind);
+  return may_issue_tokens(*node_.access->snapshot()->users().permissions(issuer, "/"), kind,
+                          known ? known->token_issuers : none);
+}
+
 bool token_gate::allows(const token_holder& holder, std::string_view actor, std::string_view type,
                         std::string_view body, std::string_view type_id) const {
   if (is_internal_actor(actor) || is_name_of_client(actor) || is_name_of_router(actor)) return false;
+  if (!accepts_issuer(kind_in_name(actor), holder.token.issuer)) return false;
   const auto kind = kinds_of(node_).find_kind(kind_in_name(actor));
   if (type == requests::start_type) return kind && allows_start(holder.token, *kind, actor, body);
   if (!kind) return holder.token.allows_message(actor, type);

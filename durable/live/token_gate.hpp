@@ -55,7 +55,10 @@ public:
   [[nodiscard]] holder_ptr check(std::string_view text, bool is_from_loopback);
   // Returns false if the token has expired or was revoked since its check.
   [[nodiscard]] bool is_valid(const token_holder& holder) const;
-  // Returns true if the token allows this message. `body` is JSON. `type_id` is the `typeId` of a request or a send.
+  // Returns true if the kind accepts calls with the tokens of this user.
+  [[nodiscard]] bool accepts_issuer(std::string_view kind, std::string_view issuer) const;
+  // Returns true if the token allows this message, and the actor's kind accepts its issuer. `body` is JSON. `type_id` is the
+  // `typeId` of a request or a send.
   [[nodiscard]] bool allows(const token_holder& holder, std::string_view actor, std::string_view type,
                             std::string_view body, std::string_view type_id = {}) const;
   // Returns null if the subject has reached a limit. A continued poll takes a tenth of a call from the rate.

@@ -9,13 +9,30 @@
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/start_request.hpp"
+#include "mailbox/message/calling_user.hpp"
 
 namespace posthorn::workflows {
+
+namespace {
+
+// The reply to a start is the run's result. The holder of a call token needs another right for that of others.
+bool may_join_by_start(std::string_view user_text, std::string_view starter) {
+  if (!is_token_holder(user_text)) return true;
+  const auto holder = calling_user::parse(user_text), first = calling_user::parse(user_in_sender(starter));
+  return first && first->via == holder->via && first->issuer == holder->issuer &&
+         first->subject == holder->subject;
+}
+
+}  // namespace
 
 void run_turn::on_start(value input) {
   check_size(input);
   const auto headers = start_headers::of(turn_.message().properties());
-  if (!admit_start(input, headers.reuse.value_or(workflow_.reuse), headers.parent_continuations)) return;
+  const auto policy = headers.reuse.value_or(workflow_.reuse);
+  const bool is_taken = run_.state != run_state::none && !(policy == id_reuse::start_new && run_.has_ended());
+  if (is_taken && !may_join_by_start(user_of(turn_.message()), run_.starter))
+    return decline("another user has started the run " + in_quotes(turn_.self()) + ": use another id");
+  if (!admit_start(input, policy, headers.parent_continuations)) return;
   const auto again = restart_for_parent();
   if (const auto why = again == run_restart::none ? "" : undo_in_doubt(); !why.empty())
     return decline("the run " + in_quotes(turn_.self()) + " cannot run again yet: " + why);

@@ -94,7 +94,8 @@ service chat() {
 }
 
 struct a_chat {
-  explicit a_chat(bool in_worker = false) : is_in_worker{in_worker} {
+  explicit a_chat(bool in_worker = false, const service& what = chat())
+      : is_in_worker{in_worker}, served{what} {
     start();
     if (in_worker) start_worker();
   }
@@ -105,7 +106,7 @@ struct a_chat {
 
   void start() {
     running = node::start({.data_directory = directory.path(), .map_size = 64 << 20, .threads = 1}).value();
-    if (!is_in_worker) REQUIRE(running->add(chat()));
+    if (!is_in_worker) REQUIRE(running->add(served));
     amqp091::server_settings settings;
     settings.host = "127.0.0.1";
     settings.port = port;
@@ -122,11 +123,11 @@ struct a_chat {
   }
   void start_worker() {
     const auto serving = std::make_shared<std::promise<void>>();
-    worker = std::jthread{[serving, at = url()](const std::stop_token& stop) {
+    worker = std::jthread{[this, serving, at = url()](const std::stop_token& stop) {
       std::once_flag once;
       const auto log = [&](const std::string&) { std::call_once(once, [&] { serving->set_value(); }); };
       serve({.url = at, .release = "1", .threads = 1, .handles_signals = false, .stop = stop, .log = log},
-            chat())
+            served)
           .value();
     }};
     serving->get_future().wait();
@@ -143,6 +144,7 @@ struct a_chat {
   }
 
   const bool is_in_worker;
+  const service served;
   scratch_directory directory;
   std::uint16_t port = 0;
   std::unique_ptr<node> running;
@@ -229,6 +231,19 @@ TEST_CASE("the holder of a token is the user of its calls, and can do only what 
   CHECK(deferred.get().error().text == "not today");
   CHECK(guest.call<bank::Ask>(room["1"]).error().text.find("the secret") != std::string::npos);
   CHECK(anna.call<bank::Ask>(room["1"]).error().text.find("secret") == std::string::npos);
+}
+
+TEST_CASE("a service that names its token issuers accepts no other", "[live]") {
+  const bool in_worker = GENERATE(false, true);
+  const token_options options{.subject = "anna",
+                              .allow = {allow_rule::actor(room["1"]).handlers<bank::Line>()}};
+  {
+    const a_chat site{in_worker, chat().token_issuers({"web"})};
+    const auto guest = site.connect();
+    CHECK(fails(token_issuer{guest}.create(options), errc::refused, error_detail::forbidden));
+  }
+  const a_chat site{in_worker, chat().token_issuers({"guest", "web"})};
+  CHECK(site.connect_as(options).call<bank::Line>(room["1"], saying("a")));
 }
 
 TEST_CASE("a watch gets each new result, and the result for its own user", "[live]") {

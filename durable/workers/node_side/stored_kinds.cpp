@@ -47,6 +47,7 @@ std::vector<shared_schemas> schemas_of_service(const stored_service* service, co
 void set_stored_options(const kind_manifest& from, actor_kind& to) {
   using std::chrono::milliseconds;
   to.schema_version = from.version;
+  to.token_issuers = from.token_issuers;
   to.is_strictly_ordered = from.is_strictly_ordered;
   to.idle_after = milliseconds{from.idle_after};
   to.forget_after = milliseconds{from.forget_after};

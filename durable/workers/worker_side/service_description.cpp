@@ -132,6 +132,7 @@ result<kind_manifest> describe_served_kind(const actor_kind& kind) {
   if (auto described = describe_handlers(kind, out); !described) return described.error();
   describe_mailboxes(kind, out);
   out.outputs = kind.outputs;
+  out.token_issuers = kind.token_issuers;
   if (out.is_workflow) {
     out.retention = kind.workflow->retention.count();
     out.reuse = kind.workflow->reuse;

@@ -84,7 +84,11 @@ public:
     const request none;
     const call now{.node = node_, .request = none, .who = who, .access = access, .external = external_};
     const control::caller by{who, now.permissions("/")};
-    const bool is_served = access->service_of_kind(poll_.actor.substr(0, poll_.actor.find('/'))) != nullptr;
+    const auto kind = poll_.actor.substr(0, poll_.actor.find('/'));
+    if (holder_ && poll_.what == live::poll::verb::watch &&
+        !node_.durable->tokens()->accepts_issuer(kind, holder_->token.issuer))
+      return false;
+    const bool is_served = access->service_of_kind(kind) != nullptr;
     return (is_served ? may_write_actor(*by.permissions, poll_.actor)
                       : by.permissions->allows(permission::write, poll_.actor)) ||
            (poll_.what != live::poll::verb::watch && by.may(permission::read, poll_.actor));
