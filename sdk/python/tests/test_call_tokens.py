@@ -6,6 +6,9 @@ import pytest
 
 import posthorn
 from posthorn import allow
+from posthorn._strict import Strictness
+from posthorn._worker.options import WorkerSettings
+from posthorn._worker.service import Service
 
 notes = posthorn.Output("notes", str)
 accept = posthorn.Signal("accept")
@@ -147,3 +150,14 @@ def test_an_expired_token_is_refused(node):
     node.advance(6)
     with pytest.raises(posthorn.RefusedError, match="the login was refused"):
         node.with_token(token).query(Room.who, "1")
+
+
+def test_each_kind_of_a_manifest_has_the_token_issuers_of_its_service():
+    def issuers(**options):
+        service = Service("chat", [Room, booking], WorkerSettings(options), lambda _: Strictness(True, print))
+        return [kind["options"].get("tokenIssuers") for kind in service.manifest["kinds"]]
+
+    assert issuers(token_issuers=("web",)) == [["web"], ["web"]]
+    assert issuers() == [None, None]
+    with pytest.raises(TypeError, match="must be a list"):
+        issuers(token_issuers="web")

@@ -68,7 +68,8 @@ export class App extends Client {
  * await app.call(stock, 'lamp').add({ count: 5 });
  */
 export async function serve(service: string, kinds: readonly Kind[], options: ServeOptions = {}): Promise<App> {
-  const { release, shards, replicas, concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = options;
+  const { release, shards, replicas, tokenIssuers, ...tuning } = options;
+  const { concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = tuning;
   const { handleSignals = true, strict, hooks, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable])

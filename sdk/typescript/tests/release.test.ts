@@ -37,3 +37,12 @@ test('a computed default does not change the release, and stays in the manifest'
   assert.equal(service().release, service().release);
   assert.match(JSON.stringify(service().manifest), /"default":\d/);
 });
+
+test('each kind of a manifest has the token issuers of its service', () => {
+  const kinds = [actor('room', { on: { say() {} } })];
+  const optionsOf = (options: object) =>
+    JSON.parse(JSON.stringify(new Service('chat', kinds, options).manifest)).kinds[0].options;
+  assert.equal(optionsOf({}).tokenIssuers, undefined);
+  assert.deepEqual(optionsOf({ tokenIssuers: ['web'] }), { ...optionsOf({}), tokenIssuers: ['web'] });
+  assert.throws(() => optionsOf({ tokenIssuers: 'web' }), /must be an array/);
+});

@@ -38,6 +38,7 @@ export interface CallToken {
 
 /**
  * Allows these messages, queries, signals, updates and outputs of one actor or run, or of all with a prefix.
+ * A prefix must be empty, or end with a separator such as `:` or `.`.
  *
  * @example
  * allow(chat, 'lobby', ['say', 'recent']);
@@ -104,7 +105,10 @@ export class Tokens {
     this.#requests = requests;
   }
 
-  /** Only a local user can issue a token. The token never allows more than that user's current permissions. */
+  /**
+   * Only a local user can issue a token, and only for services that accept it: see `tokenIssuers` of `serve`.
+   * The token never allows more than that user's current permissions.
+   */
   create({ subject, claims, expiresAfter, allow: rules, ...wait }: TokenOptions): Promise<CallToken> {
     checkString(subject, "'subject'");
     const args = { subject, claims, expiresAfter: milliseconds(expiresAfter), allow: rules };

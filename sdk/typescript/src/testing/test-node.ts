@@ -319,7 +319,7 @@ export async function testNode(kinds: readonly Kind[], options: TestOptions = {}
   const { seed = 1, nodes = 1, defect, exchanges = {}, queues = [], ...rest } = options;
   const { timeout, waitMax = '10m', patience = '4s', ...worker } = rest;
   const { release, shards = 2, checkReplay = true, log = logToStderr, ...tuning } = worker;
-  const { replicas, concurrency, cache, drainTimeout, strict, hooks, ...others } = tuning;
+  const { replicas, tokenIssuers, concurrency, cache, drainTimeout, strict, hooks, ...others } = tuning;
   checkNoOthers(others, 'testNode');
   const begin = { t: 'begin', seed: checkInteger(seed, "'seed'", 0), nodes: checkInteger(nodes, "'nodes'"), defect };
   const network = new Network(nodes, seed, { waitMax: milliseconds(waitMax), patience: milliseconds(patience) }, log);

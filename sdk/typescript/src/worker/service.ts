@@ -15,6 +15,15 @@ export interface ServiceOptions {
   shards?: number;
   /** The number of nodes that store each shard. */
   replicas?: number;
+  /** The only users whose call tokens may call the service. Default: the users with configure and read on `KIND/`. */
+  tokenIssuers?: readonly string[];
+}
+
+function withTokenIssuers(kind: { options?: object }, users: readonly string[] | undefined): object {
+  if (users === undefined) return kind;
+  if (!Array.isArray(users)) throw new TypeError("'tokenIssuers' must be an array of user names");
+  const tokenIssuers = users.map(name => checkString(name, 'a token issuer'));
+  return { ...kind, options: { ...kind.options, tokenIssuers } };
 }
 
 /** The kinds that a worker serves, and the manifest that tells the node about them. */
@@ -26,7 +35,7 @@ export class Service {
   constructor(
     readonly name: string,
     kinds: readonly Kind[],
-    { release, shards, replicas }: ServiceOptions,
+    { release, shards, replicas, tokenIssuers }: ServiceOptions,
   ) {
     for (const given of kinds) {
       const kind = ownKind(given);
@@ -41,7 +50,7 @@ export class Service {
       service: checkString(name, 'the name of a service'),
       shards,
       replicas,
-      kinds: all.map(kind => kind.manifest()),
+      kinds: all.map(kind => withTokenIssuers(kind.manifest(), tokenIssuers)),
     };
     const files = [process.argv[1], ...all.map(kind => kind.definedAt?.replace(/:\d+:\d+$/, ''))];
     this.release =

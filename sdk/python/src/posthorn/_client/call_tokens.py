@@ -53,6 +53,7 @@ def allow(
         kind: The class of an actor, a workflow, or the name of either.
         id: The id of one actor or run.
         prefix: Selects all ids that start with it, in place of `id`. The empty string selects all.
+            Any other must end with a separator such as ":" or ".".
         handlers: The handlers, queries, signals and updates that the holder may call. It may also watch these queries.
         outputs: The outputs that it may read.
         start: It may start the run.

@@ -4,7 +4,7 @@ import os
 from collections.abc import Sequence
 from typing import TypedDict
 
-from .._arguments import check_integer, check_options, check_switch
+from .._arguments import check_integer, check_options, check_string, check_switch
 from .._duration import Duration, seconds
 from .._hooks import Hook, check_hooks
 from .._strict import is_strict
@@ -22,6 +22,8 @@ class WorkerOptions(TypedDict, total=False):
         release: The name of this version of the code. Default: `POSTHORN_RELEASE`, or a hash of the program's files.
         shards: The number of shards in a cluster.
         replicas: The number of nodes that store each shard.
+        token_issuers: The only users whose call tokens may call the service.
+            Default: the users with configure and read on `KIND/`.
         concurrent_turns: How many actors of each kind may run at once in this process. Default: 128.
         concurrent_queries: The same for queries.
         concurrent_steps: The same for steps and activities.
@@ -38,6 +40,7 @@ class WorkerOptions(TypedDict, total=False):
     release: str
     shards: int
     replicas: int
+    token_issuers: Sequence[str]
     concurrent_turns: int
     concurrent_queries: int
     concurrent_steps: int
@@ -57,6 +60,7 @@ class WorkerSettings:
         self.release = options.get("release") or os.environ.get("POSTHORN_RELEASE")
         self.shards = options.get("shards")
         self.replicas = options.get("replicas")
+        self.token_issuers = _token_issuers(options.get("token_issuers"))
         self.credit = {lane: _credit(options, f"concurrent_{lane}") for lane in ("turns", "queries", "steps")}
         self.cached_runs = check_integer(options.get("cached_runs", 10_000), "'cached_runs'", 0)
         self.cached_bytes = check_integer(options.get("cached_bytes", 128 << 20), "'cached_bytes'", 0)
@@ -65,6 +69,12 @@ class WorkerSettings:
         self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
         self.hooks = check_hooks(options.get("hooks", ()))
         self.strict = is_strict(options.get("strict"))
+
+
+def _token_issuers(users: Sequence[str] | None) -> list[str] | None:
+    if isinstance(users, str):
+        raise TypeError("'token_issuers' must be a list of user names")
+    return None if users is None else sorted(check_string(name, "a token issuer") for name in users)
 
 
 def _credit(options: WorkerOptions, name: str) -> dict[str, int]:

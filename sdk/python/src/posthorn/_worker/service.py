@@ -30,6 +30,9 @@ class Service:
             self.kinds[kind.name] = kind
         contents = without_none({"service": name, "shards": settings.shards, "replicas": settings.replicas})
         contents["kinds"] = [_manifest_of(kind, strictness_of(kind.name)) for kind in self.kinds.values()]
+        if settings.token_issuers is not None:
+            for manifest in contents["kinds"]:
+                manifest["options"] = {**manifest["options"], "tokenIssuers": settings.token_issuers}
         modules = ["__main__", *(kind.module for kind in self.kinds.values())]
         self.release = settings.release or release_of(contents, modules)
         self.manifest = {**contents, "release": self.release}
