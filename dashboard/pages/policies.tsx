@@ -300,14 +300,16 @@ function Import() {
     file && (async () => parsed(await file.text(), file.name)),
     `${file?.name} ${file?.lastModified}`,
   );
+  // The node gets the file itself, because parsing drops a section that appears twice.
   const plan = usePlan<{ erases: Erased }>(
-    read.value && !read.isOld ? signal => ask('POST', '/api/definitions-plan', read.value, { signal }) : null,
+    read.value && !read.isOld ? signal => ask('POST', '/api/definitions-plan', file, { signal }) : null,
     `${file?.name} ${file?.lastModified} ${read.isOld}`,
   );
   const lists = Object.entries(read.value ?? {}).flatMap(([what, all]) =>
     Array.isArray(all) && all.length > 0 ? [{ what, size: all.length }] : [],
   );
   const total = lists.reduce((sum, one) => sum + one.size, 0);
+  const fault = read.fault ?? (plan.isOld ? undefined : plan.fault);
   if (report) {
     const said = [...report.left_out, ...report.warnings];
     return (
@@ -331,7 +333,7 @@ function Import() {
       isReady={total > 0 && !read.isOld && !plan.isOld}
       {...careFor(plan.value?.erases, 'erase')}
       run={async () => {
-        const answer = await ask<Report>('POST', '/api/definitions?report=true', read.value);
+        const answer = await ask<Report>('POST', '/api/definitions?report=true', file);
         setReport({ left_out: answer.left_out ?? [], warnings: answer.warnings ?? [] });
         return null;
       }}
@@ -348,8 +350,8 @@ function Import() {
           onChange={event => setFile(event.currentTarget.files?.[0] ?? null)}
         />
       </label>
-      <p role="status" class={read.fault ? 'fault' : ''}>
-        {read.fault ??
+      <p role="status" class={fault ? 'fault' : ''}>
+        {fault ??
           (read.value &&
             (printable(lists.map(one => `${one.what.replace('_', ' ')}: ${count(one.size)}`).join(', ')) ||
               'This file defines nothing.'))}
