@@ -3,6 +3,7 @@ import base64
 import hashlib
 import json
 import os
+import pathlib
 import re
 import urllib.parse
 
@@ -69,6 +70,27 @@ def test_one_entry_spoils_no_file(t):
     order(t, node, "users", "password", "old", "a.new.word")
     with open(node.log_path, encoding="utf-8") as log:
         require("import of definitions: " in log.read(), "the log names it, too")
+
+
+INTERN = {"users": [{"name": "intern", "password": "intern", "tags": []}],
+          "permissions": [{"user": "intern", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}]}
+ON_TOPIC = {"user": "intern", "vhost": "/", "exchange": "amq.topic", "write": "^$", "read": "^staff"}
+# Each restriction cannot be applied. The error has the words beside it.
+LOST_RESTRICTIONS = (({"topic_permissions": [ON_TOPIC | {"read": "(?<!salary)$"}]}, "topic_permissions[0] 'intern'"),
+                     ({"topic_permissions": [ON_TOPIC | {"user": "intren"}]}, "there is no user 'intren'"),
+                     ({"topic-permissions": [ON_TOPIC]}, "did you mean 'topic_permissions'"),
+                     ({"users": [INTERN["users"][0] | {"limits": {"max_channels": 1}}]}, "'max_channels' is not known"))
+
+
+def test_a_restriction_that_cannot_be_read_fails_the_import(t):
+    node, file = t.node(), pathlib.Path(t.directory, "definitions.json")
+    for restriction, words in LOST_RESTRICTIONS:
+        status, answer, _ = api(node).ask("POST", "/api/definitions", INTERN | restriction)
+        require(status == 400 and words in answer["reason"], f"{status}: {answer}")
+        file.write_text(json.dumps(INTERN | restriction), encoding="ascii")
+        said = order(t, node, "definitions", "import", str(file), code=1)
+        require(words in said, said)
+        equal(api(node).ask("GET", "/api/users/intern")[0], 404)
 
 
 def test_what_was_not_understood_is_exported_again(t):

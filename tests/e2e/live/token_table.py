@@ -241,6 +241,7 @@ def test_a_token_outlasts_a_restart_but_not_a_restore(t: Any) -> None:
 def test_a_request_for_a_token_is_checked(t: Any) -> None:
     site, good = chat_site(t), {"subject": "anna", "allow": [ROOMS]}
     wrong_rules = ({"kind": "room"}, ROOMS | {"id": "a"}, {"id": "a"}, ROOMS | {"handlers": "say"}, ROOMS | {"handler": ["say"]},
+                   ROOMS | {"prefix": "ann"},
                    {"kind": "job", "prefix": "", "handlers": ["posthorn.terminate"]}, {"kind": "room", "list": "ofOwner"}, "room")
     for wrong in ({"subject": ""}, {"subject": "x" * 256}, {"subject": 7}, {"claims": []}, {"claims": {"a": "x" * 1024}}, {"expiresAfter": 999},
                   {"expiresAfter": 3_600_001}, {"allow": []}, {"allow": [ROOMS] * 33}, {"issuer": "guest"}, *({"allow": [each]} for each in wrong_rules)):

@@ -7,7 +7,7 @@ import mqtt_stage
 import stomp_clients
 from event_stream import basic, bearer, exchange
 from harness import equal, poll, require
-from room_service import ISSUER, SECRET, WITHIN, add_issuer, chat, chat_site, holder, issue, watch
+from room_service import ISSUER, ROOMS, SECRET, WITHIN, add_issuer, chat, chat_site, chat_worker, holder, issue, watch
 from subscriptions import confirming, on, publish
 from worker_client import body, caller
 
@@ -110,6 +110,38 @@ def test_a_dead_letter_keeps_its_user_unless_it_is_edited(t: Any) -> None:
     equal(users_of(site, "room/copy", 1), [None], "a letter that a client has published again")
 
 
+def test_a_service_accepts_only_the_tokens_of_its_issuers(t: Any) -> None:
+    site = chat_site(t)
+    site.node.api("PUT", "users/web", {"password": "secret", "tags": ""}, 201)
+    site.node.api("PUT", "permissions/%2F/web", {"configure": "", "write": ".*", "read": ".*"}, 201)
+    web, early = caller(t, site.node, user="web", password="secret"), site.token("anna")
+    refusal = web.call("control", op="tokens.create", body=body({"subject": "anna", "allow": [ROOMS]}))
+    equal(refusal.get("error"), "forbidden")
+    require(all(word in refusal["text"] for word in ("'web'", "'room'", "tokenIssuers")), refusal["text"])
+    issue(web, "anna", {"kind": "room", "id": "a", "outputs": ["log"]})  # No handler sees the subject of this one.
+
+    chat_worker(t, site.node, chat(tokenIssuers=["web"]) | {"release": "named"})
+    equal(site.node.posthorn("services", "use", "chat", "named").returncode, 0)
+    equal(site.client(issue(web, "anna", ROOMS)["token"]).request("room/a", "whoami"), [0, holder("anna", "web")])
+    # The list replaces the default, also for a token from before the deploy.
+    equal(site.client(early).call("send", to="room/a", type="say", body=b"{}").get("error"), "forbidden")
+    for path, given in (("say", {}), ("watch/whoami", None)):
+        equal(exchange(t, site.token_port, "/actors/room/a/" + path, bearer(early), given).status, 403, path)
+
+
+def test_a_start_gives_a_holder_only_the_result_of_its_own_run(t: Any) -> None:
+    site, rule = chat_site(t), {"kind": "job", "prefix": "", "handlers": ["start"]}
+    for claims in ({}, {"later": True}):
+        equal(site.client(site.token("anna", rule, claims=claims)).request("job/anna", "start", {"ends": True}), "finished")
+    equal(site.shop.request("job/shop", "start", {"ends": True}), "finished")
+    for subject, run in (("ben", "job/anna"), ("shop", "job/shop")):
+        token = site.token(subject, rule)
+        reply = site.client(token).call("request", to=run, type="start", body=body({"ends": True}), within=0)
+        require(reply.get("type") == "posthorn.error" and "another user" in str(reply), str(reply))
+        equal(exchange(t, site.token_port, f"/actors/{run}/start", bearer(token), {"ends": True}).status, 422)
+    equal(site.client(site.token("ben", rule | {"result": True})).request("job/anna", "posthorn.join"), "finished")
+
+
 def test_keys_and_senders_belong_to_one_subject(t: Any) -> None:
     site = chat_site(t)
     add_issuer(site.node, "mall")
@@ -138,6 +170,7 @@ def test_a_holder_gets_only_the_texts_of_rejections(t: Any) -> None:
     token = site.token("anna")
     client = site.client(token)
     site.start_job("job/open")
+    client.request("job/bad", "posthorn.start", {"input": {"fail": True}})
     cases = (("room/a", "crash", {}, ""), ("room/a", "broken", {}, ""), ("job/bad", "start", {"fail": True}, ""), ("room/a", "refuse", {}, "sold out"),
              ("room/a", "denied", {}, "members only"), ("job/open", "change", {"refuse": True}, "too late"))
 

@@ -56,7 +56,7 @@ def test_a_deploy_reaches_all_nodes_and_transfers_no_leadership(t):
 def test_the_first_calls_of_a_new_service_wait_for_its_leaders(t):
     """A call token allows no more after that wait than before it."""
     group = cluster(t)
-    allowed = [{"kind": f"kind{number}", "prefix": "own", "handlers": ["add"]} for number in range(12)]
+    allowed = [{"kind": f"kind{number}", "prefix": "own.", "handlers": ["add"]} for number in range(12)]
     holder = {"Authorization": "Bearer " + request(group[0], "POST", "/api/tokens", {"subject": "anna", "allow": allowed}, GUEST).body["token"]}
     for number in range(12):
         node, kind = group[number % 3], f"kind{number}"
