@@ -372,7 +372,6 @@ void broker::listen_to_actors() {
   auto& node = runtime_->context;
   node.log = settings_.log;
   node.node_name = settings_.node_name;
-  node.has_strict_sends = settings_.strict_sends;
   node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
                    directory = settings_.data_directory](const std::string& what) {
     log(node_context::severity::error, what);

@@ -11,7 +11,6 @@
 #include "broker/limits/quota_registry.hpp"
 #include "broker/monitoring/kept_report.hpp"
 #include "broker/monitoring/queue_problems.hpp"
-#include "broker/publishing/send_rights.hpp"
 #include "broker/publishing/service_subscriptions.hpp"
 #include "broker/queues/loading/unread_queues.hpp"
 #include "broker/queues/queue.hpp"
@@ -144,7 +143,6 @@ std::vector<problem> broker::problems() const {
   find_kept_problems(vhosts(), out);
   node.discards.find_problems(out);
   node.quotas->find_problems(out);
-  find_unchecked_sends(node, out);
   find_subscription_problems(node, out);
   auth_chain_->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);

@@ -85,9 +85,6 @@ struct broker_settings {
   // Logins by OAuth 2 and LDAP (broker/auth/auth_settings.hpp). If null, only local users exist.
   std::shared_ptr<const auth_settings> auth{};
   key_sources keys{};  // With a master key, the node encrypts what it stores: docs/operating/encryption.md.
-  // If set, a client needs write permission on the name of an actor or topic to send to it by the default
-  // exchange: docs/operating/access.md.
-  bool strict_sends = false;
   transaction_settings transactions{};  // their timeouts
   silence_limits silence{};             // of workers, and of other members
 };

@@ -17,7 +17,6 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::int64_t send_advice_interval = 60'000, send_advice_retention = 3'600'000;
 constexpr std::string_view reserved_name_prefix = "posthorn.";
 
 bool is_run_command(std::string_view type) {
@@ -54,11 +53,10 @@ send_rights::answer send_rights::admit(const guarded_receivers& receivers, envel
   if (receivers.size() == 1 && !first.is_topic && message->exchange().empty() &&
       has_form_of_reply(first.name, properties) && key.empty()) {
     // A worker may copy all properties of its request.
-    if (const auto address = reply_to_of(properties);
-        address && *address != first.name && needs_write({std::string{*address}})) {
+    if (const auto address = reply_to_of(properties); address && *address != first.name) {
       if (auto no = check_address(*address)) return no;
     }
-    if (!needs_write(first) || may_write(first)) return std::nullopt;
+    if (may_write(first)) return std::nullopt;
     return add_mark_header(message, requests::reply_only_header);
   }
   if (auto no = check(receivers, message->exchange(), properties)) return no;
@@ -117,8 +115,7 @@ send_rights::answer send_rights::check_moved(const envelope& copy) const {
 }
 
 send_rights::answer send_rights::check_will(const envelope& will) const {
-  auto receivers = find_guarded(node_, where_, will.exchange(), will.routing_key(), will.properties());
-  std::erase_if(receivers, [this](const guarded_receiver& to) { return !is_served(node_, to); });
+  const auto receivers = find_guarded(node_, where_, will.exchange(), will.routing_key(), will.properties());
   return check(receivers, will.exchange(), will.properties());
 }
 
@@ -139,10 +136,6 @@ send_rights::answer send_rights::check_dead_letters(const declare_queue& command
   return exchange && exchange->empty() && key ? check_address(*key) : std::nullopt;
 }
 
-bool send_rights::needs_write(const guarded_receiver& to) const {
-  return node_.has_strict_sends || is_served(node_, to);
-}
-
 bool send_rights::may_write(const guarded_receiver& to) const {
   const auto& given = may_.permissions();
   return given.allows(permission::write, to.name) ||
@@ -152,9 +145,9 @@ bool send_rights::may_write(const guarded_receiver& to) const {
 send_rights::answer send_rights::check_write(const guarded_receiver& to) const {
   if (may_write(to)) return std::nullopt;
   node_.counters.unpermitted_sends->inc();
-  if (needs_write(to)) return no_access("write", to);
-  advise_setting(to);
-  return std::nullopt;
+  auto no = no_access("write", to);
+  no.text += ": grant it with `posthorn permissions set`";
+  return no;
 }
 
 send_rights::answer send_rights::check_run_request(const guarded_receiver& run, bool only_reads) const {
@@ -176,28 +169,6 @@ refusal send_rights::no_access(std::string_view which, const guarded_receiver& t
                                              (to.is_topic ? "topic " : "actor ") + in_quotes(to.name) +
                                              " in vhost " + in_quotes(where_.vhost()) + " refused for user " +
                                              in_quotes(may_.permissions().user())};
-}
-
-void send_rights::advise_setting(const guarded_receiver& to) const {
-  const auto now = node_.now();
-  auto last = node_.advised_at.load(std::memory_order_relaxed);
-  if ((last != 0 && now - last < send_advice_interval) ||
-      !node_.advised_at.compare_exchange_strong(last, now))
-    return;
-  const problem found{problem_kind::unchecked_sends, "/",
-                      one_line("user " + in_quotes(may_.permissions().user()) + " has sent to " +
-                               (to.is_topic ? "topic " : "actor ") + in_quotes(to.name) + " in vhost " +
-                               in_quotes(where_.vhost()) + " without write permission on that name")};
-  if (last == 0 || now - last >= send_advice_retention) {
-    node_.advice.end(found.what, found.path);
-    node_.log(node_context::severity::warning, found.reason + ": " + remedy_of(found));
-  }
-  node_.advice.begin(found.what, found.path, found.reason, node_.clock.date());
-}
-
-void find_unchecked_sends(const node_context& node, std::vector<problem>& out) {
-  if (node.now() - node.advised_at.load(std::memory_order_relaxed) >= send_advice_retention) return;
-  for (auto& one : node.advice.of(problem_kind::unchecked_sends)) out.push_back(std::move(one));
 }
 
 }  // namespace posthorn

@@ -35,7 +35,7 @@ public:
                              std::span<const std::byte> properties) const;
   // The same for the copy of a message that a user moves. It may be a request that was made over HTTP.
   [[nodiscard]] answer check_moved(const envelope& copy) const;
-  // Checks the actors of workers that an MQTT will would reach now.
+  // Checks the actors that an MQTT will would reach now.
   [[nodiscard]] answer check_will(const envelope& will) const;
   // Checks only the right to send to this routing key of the default exchange.
   [[nodiscard]] answer check_address(std::string_view key) const;
@@ -45,21 +45,15 @@ public:
 private:
   [[nodiscard]] answer check_receivers(const guarded_receivers& receivers, std::string_view exchange,
                                        std::span<const std::byte> properties) const;
-  [[nodiscard]] bool needs_write(const guarded_receiver& to) const;
   [[nodiscard]] bool may_write(const guarded_receiver& to) const;
   [[nodiscard]] answer check_write(const guarded_receiver& to) const;
   [[nodiscard]] answer check_run_request(const guarded_receiver& run, bool only_reads) const;
   [[nodiscard]] refusal no_access(std::string_view which, const guarded_receiver& to) const;
-  void advise_setting(const guarded_receiver& to) const;
 
   node_context& node_;
   const topology& where_;
   const user* who_;
   const vhost_access& may_;
 };
-
-struct problem;
-// Lists the advice to enable `access.strict_sends`, for an hour after a send that it would have refused.
-void find_unchecked_sends(const node_context& node, std::vector<problem>& out);
 
 }  // namespace posthorn

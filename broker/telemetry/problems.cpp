@@ -45,7 +45,6 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::stuck: return "stuck";
     case problem_kind::filling: return "filling";
     case problem_kind::growing: return "growing";
-    case problem_kind::unchecked_sends: return "unchecked_sends";
     case problem_kind::not_durable: return "not_durable";
     case problem_kind::outbox: return "outbox";
     case problem_kind::discarded: return "discarded";
@@ -147,8 +146,6 @@ std::string remedy_of(const problem& which) {
     case problem_kind::compensation_failed:
       return "fix the cause and use `posthorn workflows retry`, or undo the step by hand and use `posthorn "
              "workflows skip`";
-    case problem_kind::unchecked_sends:
-      return "give each sender write permission on the name, then set access.strict_sends = true";
     case problem_kind::not_durable:
       return "remove `faults` from the settings of the node: it is only for tests";
     case problem_kind::journal: return "free some disk space before you stop the node";

@@ -56,7 +56,6 @@ enum class problem_kind : std::uint8_t {
   discarded,             // messages were dropped or rejected: broker/telemetry/discards.hpp
   subscription_refused,  // a client stays connected without one of its subscriptions
   topic_setting,         // a setting of a Kafka topic has no effect
-  unchecked_sends,       // a user sends to an actor or topic without write permission on its name
   not_durable,           // a fault for tests makes the node confirm what is not on disk
   no_worker,             // messages wait for a worker of their service
   release_fallback,      // a service has left its current release, because that had no worker
@@ -103,7 +102,6 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::discarded,
                                               problem_kind::subscription_refused,
                                               problem_kind::topic_setting,
-                                              problem_kind::unchecked_sends,
                                               problem_kind::not_durable,
                                               problem_kind::no_worker,
                                               problem_kind::release_fallback,

@@ -8,20 +8,11 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <system_error>
 
 namespace posthorn {
 namespace {
-
-// Packages install the sample, and an upgrade may replace an unchanged copy. So only a new file turns on the setting
-// that could reject what existing clients do.
-std::string settings_for_a_new_node() {
-  std::string text{sample_settings};
-  constexpr std::string_view comment = "# strict_sends = false";
-  const auto at = text.find(comment);
-  expects(at != std::string::npos, "the sample contains every setting");
-  return text.replace(at, comment.size(), "strict_sends = true   ");
-}
 
 exit_code write_settings(const command_context& context, const std::string& path) {
   const auto failed = [&] {
@@ -33,7 +24,7 @@ exit_code write_settings(const command_context& context, const std::string& path
   if (file == nullptr && errno == EEXIST)
     return context.fail(refused(path + " already exists: choose another file name"));
   if (file == nullptr) return failed();
-  const auto text = settings_for_a_new_node();
+  const auto text = std::string_view{sample_settings};
   const auto written = std::fwrite(text.data(), 1, text.size(), file);
   if (std::fclose(file) != 0 || written != text.size()) {
     const auto failure = failed();

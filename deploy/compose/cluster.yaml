@@ -11,7 +11,6 @@ name: posthorn-cluster
 x-environment: &environment
   POSTHORN_ACCESS_DEFAULT_USER: admin
   POSTHORN_ACCESS_DEFAULT_PASSWORD: ${ADMIN_PASSWORD:?set it in the file .env to a password for the user admin}
-  POSTHORN_ACCESS_STRICT_SENDS: "true"
   POSTHORN_CLUSTER_LISTEN: "*:25672"
   POSTHORN_CLUSTER_NODES: mq1:25672,mq2:25672,mq3:25672
   POSTHORN_CLUSTER_SECRET_FILE: /tmp/cluster-secret

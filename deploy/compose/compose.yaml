@@ -26,7 +26,6 @@ services:
     environment:
       POSTHORN_ACCESS_DEFAULT_USER: admin
       POSTHORN_ACCESS_DEFAULT_PASSWORD: &admin-password ${ADMIN_PASSWORD:?set it in the file .env to a password for the user admin}
-      POSTHORN_ACCESS_STRICT_SENDS: "true"
     ports: ["127.0.0.1:5672:5672", "127.0.0.1:15672:15672"]
     volumes: ["data:/var/lib/posthorn"]
     healthcheck:

@@ -114,7 +114,6 @@ spec:
           env:
             # - {name: POSTHORN_MQTT_LISTEN, value: "*:1883"}
             # - {name: POSTHORN_STOMP_LISTEN, value: "*:61613"}
-            - {name: POSTHORN_ACCESS_STRICT_SENDS, value: "true"}
             - {name: POSTHORN_CLUSTER_LISTEN, value: "*:25672"}
             - {name: POSTHORN_CLUSTER_DISCOVERY, value: "etcd:http://mq-etcd:2379/mq/nodes"}
             - {name: POSTHORN_CLUSTER_EXPECTED_NODES, value: "3"}  # is the same as `replicas`

@@ -112,7 +112,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             # - {name: POSTHORN_MQTT_LISTEN, value: "*:1883"}
             # - {name: POSTHORN_STOMP_LISTEN, value: "*:61613"}
-            - {name: POSTHORN_ACCESS_STRICT_SENDS, value: "true"}
             - {name: POSTHORN_CLUSTER_LISTEN, value: "*:25672"}
             - {name: POSTHORN_CLUSTER_DISCOVERY, value: "kubernetes:posthorn-nodes"}
             - {name: POSTHORN_CLUSTER_EXPECTED_NODES, value: "3"}  # is the same as `replicas`

@@ -66,7 +66,6 @@ int main(int argc, char** argv) {
   const posthorn::run_options options{
       .settings = {posthorn::app_setting("card_attempts", attempts, "attempts of a payment").between(1, 100)},
       .defaults = {{"node.data_dir", "booking-data"},
-                   {"access.strict_sends", "true"},
                    {"amqp.listen", "127.0.0.1:5672"},
                    {"http.listen", "127.0.0.1:15672"}},
       .on_ready = [](posthorn::node_ports) { std::cout << "bookings are open" << std::endl; }};

@@ -70,7 +70,7 @@ T must(posthorn::result<T> r) {
 }
 
 std::unique_ptr<posthorn::node> open_house(const std::string& directory) {
-  auto node = must(posthorn::node::start({.data_directory = directory, .strict_sends = true}));
+  auto node = must(posthorn::node::start({.data_directory = directory}));
   must(node->add(posthorn::durable<Member>(members)
                      .on<Say>(on_say)
                      .on<Said>(on_said)

@@ -31,7 +31,6 @@ int main(int argc, char** argv) {
   const auto kind = posthorn::durable<Account>(accounts).on<Payment>(on_payment);
   const posthorn::run_options options{
       .defaults = {{"node.data_dir", "payments-data"},
-                   {"access.strict_sends", "true"},
                    {"amqp.listen", "127.0.0.1:0"},
                    {"http.listen", "127.0.0.1:15672"},
                    {"kafka.listen", "127.0.0.1:9092"}},

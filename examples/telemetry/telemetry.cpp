@@ -92,7 +92,6 @@ void print_addresses(posthorn::node_ports ports) {
 
 int main(int argc, char** argv) {
   const posthorn::run_options options{.defaults = {{"node.data_dir", "telemetry-data"},
-                                                   {"access.strict_sends", "true"},
                                                    {"amqp.listen", "127.0.0.1:5672"},
                                                    {"http.listen", "127.0.0.1:0"}},
                                       .on_start = bind_intake,

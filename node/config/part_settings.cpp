@@ -109,7 +109,6 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   wanted.password_scheme = chosen.access_password_hash == password_hashing::sha256
                                ? password_hash::scheme::sha256
                                : password_hash::scheme::argon2id;
-  wanted.strict_sends = chosen.access_strict_sends;
   wanted.silence = {chosen.workers_debug ? std::chrono::milliseconds{0} : chosen.workers_silence_timeout,
                     chosen.cluster_down_after};
   wanted.transactions = {.timeout = chosen.transactions_timeout,

@@ -133,7 +133,7 @@ std::span<const setting> setting_table() {
        &settings::access_password_hash},
       {"access", "scram", "--scram", "BOOL", "false", "new passwords also work with SCRAM",
        &settings::access_scram},
-      {"access", "strict_sends", "--strict-sends", "BOOL", "false", "senders need write on an actor or topic",
+      {"access", "strict_sends", "--strict-sends", "BOOL", "true", "always true: senders need write on the name",
        &settings::access_strict_sends},
       {"access", "anonymous_login_user", "--anonymous-login-user", "NAME", "guest",
        "user of local clients that send none", &settings::access_anonymous_login_user},

@@ -119,6 +119,13 @@ void check_processes(const settings& values, setting_faults& wrong) {
     wrong.add("workers.process needs a listener for workers: set workers.listen");
 }
 
+void check_sends(const settings& values, setting_faults& wrong) {
+  if (!values.access_strict_sends)
+    wrong.add(
+        "access.strict_sends cannot be false: remove it, and use `posthorn permissions set` to give each "
+        "sender write on the names of its actors and topics");
+}
+
 void check_mqtt(const settings& values, setting_faults& wrong) {
   if (!values.mqtt_retained_within_quota)
     wrong.add(
@@ -180,6 +187,7 @@ void check_node_settings(effective_settings& effective, setting_faults& wrong) {
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
+  if (!wrong.any()) check_sends(effective.values, wrong);
   if (!wrong.any()) check_mqtt(effective.values, wrong);
   if (!wrong.any()) check_kafka(effective.values, wrong);
   if (!wrong.any()) check_processes(effective.values, wrong);

@@ -277,7 +277,7 @@ struct settings {
   definitions_time access_definitions_at = definitions_time::first_start;
   password_hashing access_password_hash = password_hashing::argon2id;
   bool access_scram = false;
-  bool access_strict_sends = false;
+  bool access_strict_sends = true;
   std::optional<object_name> access_anonymous_login_user;
   std::optional<hidden_text> access_anonymous_login_pass;
 

@@ -55,7 +55,7 @@ bool add_letter(outgoing& next, const journal& from, queue_port& to, const envel
 bool has_forbidden_key(const queue_port& from, const topology& where, const envelope& letter) {
   const auto& node = from.origin->node;
   for (const auto& to : find_guarded(node, where, "", letter.routing_key(), letter.properties())) {
-    if (node.has_strict_sends && from.path.empty()) return true;
+    if (from.path.empty()) return true;
     if (is_served(node, to) && to.name != from.origin->name) return true;
   }
   return false;

@@ -32,7 +32,7 @@ using guarded_receivers = std::vector<guarded_receiver>;
                                              std::string_view exchange, std::string_view key,
                                              std::span<const std::byte> properties = {});
 
-// Returns true for an actor of a worker's kind, which is guarded whatever `access.strict_sends` says.
+// Returns true for an actor of a worker's kind, which is also guarded behind a binding.
 [[nodiscard]] bool is_served(const node_context& node, const guarded_receiver& receiver);
 
 // A queue accepts any header. Without this, its dead letter could record a reply under another user's HTTP key.

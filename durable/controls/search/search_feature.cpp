@@ -149,9 +149,7 @@ permitted_names writable_runs(const node_context& node, const caller& by, const 
                        "a job that cancels, terminates or retries runs needs the tag management"};
   if (!is_signal) by.require(permission::write, default_exchange);
   const bool is_served = node.access->snapshot()->service_of_kind(kind) != nullptr;
-  if (is_served ? by.may(permission::write, kind + '/')
-                : !node.has_strict_sends && by.may(permission::write, default_exchange))
-    return {};
+  if (is_served && by.may(permission::write, kind + '/')) return {};
   permitted_names out{*by.permissions, permission::write};
   if (out.is_nothing()) by.require(permission::write, kind + '/');
   return out;
