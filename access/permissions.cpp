@@ -1,5 +1,6 @@
 #include "access/permissions.hpp"
 
+#include "access/session_queues.hpp"
 #include "base/readable_text.hpp"
 #include "mailbox/queue/kept_letter.hpp"
 
@@ -177,13 +178,18 @@ bool vhost_permissions::allows_topic(permission which, std::string_view exchange
 
 answer vhost_access::ask(permission which, resource_kind kind, std::string_view name) const {
   if (kind == resource_kind::exchange && name.empty()) name = name_of_default;
-  const bool lacks_tag = kind == resource_kind::queue && name == kept_queue && !is_administrator_;
-  if (!lacks_tag && permissions_->allows(which, name)) return std::nullopt;
+  std::string_view missing_tag;
+  if (kind == resource_kind::queue) {
+    if (name == kept_queue && !is_administrator_) missing_tag = "administrator";
+    if (!has_session_queues_ && is_queue_of_stored_session(name)) missing_tag = "management";
+  }
+  if (missing_tag.empty() && permissions_->allows(which, name)) return std::nullopt;
   return refusal{refusal::kind::access_refused,
                  std::string{to_string(which)} + " access to " +
                      (kind == resource_kind::queue ? "queue " : "exchange ") + in_quotes(name) +
                      " in vhost " + in_quotes(permissions_->vhost()) + " refused for user " +
-                     in_quotes(permissions_->user()) + (lacks_tag ? ": it needs the tag administrator" : "")};
+                     in_quotes(permissions_->user()) + (missing_tag.empty() ? "" : ": it needs the tag ") +
+                     std::string{missing_tag}};
 }
 
 answer vhost_access::ask_any(resource_kind kind, std::string_view name) const {

@@ -153,6 +153,9 @@ public:
   explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions, bool is_administrator = false)
       : permissions_(std::move(permissions)), is_administrator_{is_administrator} {}
 
+  // Each MQTT user has permissions that match the queues of others' sessions. This makes them ineffective.
+  void exclude_session_queues() noexcept { has_session_queues_ = false; }
+
   [[nodiscard]] const std::shared_ptr<const vhost_permissions>& shared() const noexcept {
     return permissions_;
   }
@@ -190,6 +193,7 @@ private:
 
   std::shared_ptr<const vhost_permissions> permissions_;
   bool is_administrator_;
+  bool has_session_queues_ = true;
 };
 
 // The reason why connection.open is refused [amqp 70]: there is no such virtual host, or the user has nothing to do there.

@@ -67,7 +67,8 @@ node_counters::node_counters(caf::actor_system& system) {
       counter("messages-scanned", "Messages that queues and streams examined for selectors and browsers.");
   browsed = counter("messages-browsed", "Copies of messages that were sent to browsers.");
   unpermitted_sends =
-      counter("unpermitted-sends", "Sends to an actor or topic that were refused for lack of write permission on its name.");
+      counter("unpermitted-sends",
+              "Sends to an actor or topic that were refused for lack of write permission on its name.");
   subscribed = counter("subscribed-messages", "Messages that subscriptions passed to durable actors.");
   replicas_patched = counter("replicas-patched", "Replicas whose segments were repaired in place.");
   offsets_corrected =

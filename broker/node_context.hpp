@@ -240,7 +240,7 @@ struct node_context {
   std::atomic<std::shared_ptr<const link_reports>> links;
 
   problem_list problems;  // with the actors
-  problem_list advice;            // health checks ignore these problems
+  problem_list advice;    // health checks ignore these problems
   // A door that has a certificate says here when that ends, in milliseconds since 1970; 0: none has.
   std::atomic<std::int64_t> certificate_ends_at{0};
   std::atomic<std::int64_t> cluster_certificate_ends_at{0};  // the same for the links between nodes

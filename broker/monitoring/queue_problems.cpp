@@ -1,9 +1,9 @@
 #include "broker/monitoring/queue_problems.hpp"
 
+#include "access/session_queues.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/queues/clients/share_queues.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"

@@ -24,6 +24,11 @@ std::string login_remark(const broker::login_result& login) {
 
 std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
 
+// Only MQTT ties a client id to its user. In any other protocol, a client could name another user's device.
+std::string_view mqtt_id_of(std::string_view protocol, std::string_view client_id) {
+  return protocol.starts_with("MQTT") ? client_id : std::string_view{};
+}
+
 }  // namespace
 
 broker_session::broker_session(connection& of) : connection_{of}, node_{of.server().node.context()} {}
@@ -109,7 +114,8 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   if (!found || !entry || entry->closing) return open_refusal{kind::no_vhost, no_vhost(name).text};
   if (time_left() == std::chrono::milliseconds{0})
     return open_refusal{kind::access_refused, "the token has expired"};
-  permissions_.emplace(*access, user_, external_.get(), name, request.client_id);
+  permissions_.emplace(*access, user_, external_.get(), name,
+                       mqtt_id_of(request.protocol, request.client_id));
   if (!permissions_->may_open()) return open_refusal{kind::access_refused, vhost_refused(name, user_).text};
   if (auto no = enter_limits(request, entry->what.limits)) return no;
   is_open_ = true;
@@ -162,7 +168,8 @@ void broker_session::follow_permissions() {
 
 void broker_session::reload_permissions() {
   const auto access = node_.access->snapshot();
-  permissions_ = client_permissions{*access, user_, external_.get(), vhost_->name(), client_id_};
+  permissions_ =
+      client_permissions{*access, user_, external_.get(), vhost_->name(), mqtt_id_of(protocol_, client_id_)};
   if (active_) {
     for (auto* c : active_->channels) {
       c->may_publish_to.reset();

@@ -53,7 +53,7 @@ struct login_request {
 struct open_request {
   std::string vhost;
   std::string protocol;          // With its version: "MQTT 5.0". Reports add "Web " for a WebSocket.
-  std::string client_id{};       // For reports, and {client_id} in topic permissions.
+  std::string client_id{};       // For reports. In MQTT, also {client_id} in topic permissions.
   std::string properties{};      // What the client says of itself: a field table, encoded without its length.
   bool needs_this_node = false;  // No other node can serve the client, so a busy node accepts it.
 };

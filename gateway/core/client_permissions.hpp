@@ -23,7 +23,8 @@ namespace posthorn::gateway {
 
 class client_permissions {
 public:
-  // Unless `client_id` is empty, it replaces {client_id} in topic permissions.
+  // Only an MQTT client has a `client_id`, which replaces {client_id} in topic permissions. Any other client needs a
+  // management tag for the queue of an MQTT session.
   client_permissions(const access_registry& now, std::string_view user, std::string_view vhost,
                      std::string_view client_id = {});
   // The same for any user. `external` is null for a local one.

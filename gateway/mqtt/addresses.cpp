@@ -1,5 +1,6 @@
 #include "gateway/mqtt/addresses.hpp"
 
+#include "access/session_queues.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/clients/share_queues.hpp"

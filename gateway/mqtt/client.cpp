@@ -1,5 +1,6 @@
 #include "gateway/mqtt/client.hpp"
 
+#include "base/readable_text.hpp"
 #include "gateway/mqtt/addresses.hpp"
 
 namespace posthorn::mqtt {
@@ -102,6 +103,7 @@ void client::on_response(state_response& response) {
     return sender_.on_stored(std::move(response.session.outbound), !c_.is_accepted);
   }
   c_.link.reset();
+  if (response.is_foreign) return on_foreign_id();
   c_.shared.observe(response.session.epoch);
   // A newer connection would have closed this one. So the stored epoch comes from a clock that was ahead.
   if (opening_ && opening_->stored.epoch == 0 && !std::exchange(opening_->has_retried, true)) return claim();
@@ -124,6 +126,16 @@ void client::on_taken_over() {
     c_.is_accepted = true;
   }
   c_.fail(reason::session_taken_over, "another connection has taken over its session");
+}
+
+void client::on_foreign_id() {
+  const auto queue = session_queue(c_.id());
+  const auto remedy = c_.session().snapshot().find_queue(queue) != nullptr
+                          ? "remove its queue " + in_quotes(queue) + " with `posthorn queues delete`"
+                          : std::string{"close that connection"};
+  c_.fail(reason::not_authorized, "client id " + in_quotes(c_.id()) + " belongs to a user other than " +
+                                      in_quotes(account_label(c_.session().account())) +
+                                      ": choose another id, or " + remedy);
 }
 
 void client::on_timer() {

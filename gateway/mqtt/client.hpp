@@ -39,6 +39,8 @@ public:
     c_.connection.run([&] { subscriptions_.on_live(messages); });
   }
   void on_taken_over();
+  // The client id belongs to another user.
+  void on_foreign_id();
   void ask_for_news();
   // Connects to the session's actor. Returns false if the connection has failed instead.
   bool open_link(bool is_clean_start);

@@ -153,7 +153,7 @@ void client::open() {
 void client::claim() {
   const auto key = actor_name(actor_role::session, c_.vhost(), c_.id());
   if (c_.epoch != 0) (void)c_.shared.clients.release(key, std::exchange(c_.epoch, 0));
-  c_.epoch = c_.shared.clients.claim(key, *this, c_.connection.handle(),
+  c_.epoch = c_.shared.clients.claim(key, c_.session().account(), *this, c_.connection.handle(),
                                      c_.after_all([this] { start_session(); }, peer_wait_max));
 }
 
@@ -191,7 +191,9 @@ bool client::open_link(bool is_clean_start) {
   c_.link = std::make_shared<session_link>(
       c_.thread(), c_.connection, c_.epoch, [this](state_response& response) { on_response(response); },
       c_.vhost_identity);
-  c_.link->add({is_clean_start ? operation::verb::clean_start : operation::verb::connect, c_.shared.run});
+  c_.link->add({.what = is_clean_start ? operation::verb::clean_start : operation::verb::connect,
+                .number = c_.shared.run,
+                .text = c_.session().account()});
   return true;
 }
 
@@ -229,6 +231,7 @@ void client::prepare_queue() {
 
 void client::accept() {
   const auto asked = std::move(opening_);
+  c_.shared.clients.accept(actor_name(actor_role::session, c_.vhost(), c_.id()), c_.epoch);
   asked->connack.session_present = asked->stored.was_present;
   append_connack(c_.connection.out(), c_.version, asked->connack, c_.packet_max);
   c_.is_accepted = true;

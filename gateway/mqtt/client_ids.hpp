@@ -1,4 +1,5 @@
 // The client ids that are connected to this node. Of two connections with one id, the higher epoch survives [mqtt 8].
+// If their users differ, an accepted connection survives instead, and its node rejects the later claim.
 //
 // Threads   any.
 #pragma once
@@ -21,11 +22,16 @@ public:
   explicit client_ids(hub& shared) : hub_{shared} {}
 
   // Returns the new connection's epoch. `done` ends when earlier ones are closed on all nodes, and their wills are published.
-  std::uint64_t claim(const std::string& key, client& owner, gateway::connection_handle handle,
-                      const completion& done);
+  // A rejection reaches the connection before that.
+  std::uint64_t claim(const std::string& key, std::string account, client& owner,
+                      gateway::connection_handle handle, const completion& done);
+  // Only an accepted connection rejects other users, so a client that is being refused cannot lock out the owner.
+  void accept(const std::string& key, std::uint64_t epoch);
   // The connection has ended. Later claims of its id wait until the token is dropped.
   [[nodiscard]] completion release(const std::string& key, std::uint64_t epoch);
-  void on_remote_claim(const std::string& key, std::uint64_t epoch, const completion& done);
+  void on_remote_claim(const peer_change& claim, const completion& done);
+  // Ignores the claims of other nodes.
+  void on_remote_rejection(const peer_change& claim);
   // Appends the claims of the open connections.
   void list(std::vector<peer_change>& into);
   // Makes one connection, or each, ask its session's actor for news.
@@ -37,17 +43,23 @@ private:
     std::uint64_t epoch = 0;
     client* owner = nullptr;  // Valid in work that is posted to the handle. Null after `release`.
     gateway::connection_handle handle;
+    std::string account;
+    bool is_accepted = false;
     std::vector<completion> successors{};
 
     void notify() const;
+    void reject() const;
   };
 
-  // Needs the lock.
-  void take_over(const std::string& key, std::uint64_t epoch, const completion& done);
+  using entry_map = std::unordered_multimap<std::string, entry>;
+
+  // These two need the lock. The first returns false if another user keeps the id.
+  [[nodiscard]] bool take_over(const peer_change& claim, const completion& done);
+  [[nodiscard]] entry_map::iterator find(const std::string& key, std::uint64_t epoch);
 
   hub& hub_;
   std::mutex mutex_;
-  std::unordered_multimap<std::string, entry> entries_;
+  entry_map entries_;
 };
 
 }  // namespace posthorn::mqtt

@@ -42,6 +42,7 @@ struct Session {
   unerased @17 :List(UInt64);
   leftShares @18 :List(Subscription);
   wasLost @19 :Bool;
+  account @20 :Data;
 }
 
 struct Operation {
@@ -69,6 +70,7 @@ struct Response {
   cursor @3 :Data;
   rejected @4 :List(UInt32);
   nextSerial @5 :UInt64;
+  isForeign @6 :Bool;
 }
 
 struct Table {
@@ -87,6 +89,7 @@ struct PeerFrame {
     vhost @1 :Data;
     text @2 :Data;
     number @3 :UInt64;
+    account @4 :Data;
   }
   verb @0 :UInt8;
   number @1 :UInt64;

@@ -125,7 +125,8 @@ void peer_gateways::on_state(node_number from, const peer_frame& frame) {
 
 void peer_gateways::apply_claims(const peer_frame& frame, const completion& done) {
   for (const auto& one : frame.changes) {
-    if (one.what == peer_change::verb::claim) hub_.clients.on_remote_claim(one.text, one.number, done);
+    if (one.what == peer_change::verb::claim) hub_.clients.on_remote_claim(one, done);
+    if (one.what == peer_change::verb::reject) hub_.clients.on_remote_rejection(one);
   }
 }
 

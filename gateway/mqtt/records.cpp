@@ -102,6 +102,7 @@ struct record_codec<session_state> {
     to.setAddress(as_data(from.address));
     to.setWasPresent(from.was_present);
     to.setWasLost(from.was_lost);
+    to.setAccount(as_data(from.account));
     to.setExpiry(from.expiry);
     to.setEndsAt(from.ends_at);
     if (from.will) to.setWill(as_data(*from.will));
@@ -124,6 +125,7 @@ struct record_codec<session_state> {
     to.address = string_in(from.getAddress());
     to.was_present = from.getWasPresent();
     to.was_lost = from.getWasLost();
+    to.account = string_in(from.getAccount());
     to.expiry = from.getExpiry();
     to.ends_at = from.getEndsAt();
     to.will = envelope_in(from.getWill());
@@ -186,6 +188,7 @@ struct record_codec<state_response> {
   using Wire = wire::Response;
   static void write(Wire::Builder to, const state_response& from) {
     to.setIsRefused(from.is_refused);
+    to.setIsForeign(from.is_foreign);
     to.setNextSerial(from.next_serial);
     record_codec<session_state>::write(to.initSession(), from.session);
     write_list(to.initMessages(length_of(from.messages)), from.messages);
@@ -194,6 +197,7 @@ struct record_codec<state_response> {
   }
   static void read(Wire::Reader from, state_response& to) {
     to.is_refused = from.getIsRefused();
+    to.is_foreign = from.getIsForeign();
     to.next_serial = from.getNextSerial();
     record_codec<session_state>::read(from.getSession(), to.session);
     read_list(from.getMessages(), to.messages);
@@ -233,12 +237,14 @@ struct record_codec<peer_change> {
     to.setVhost(as_data(from.vhost));
     to.setText(as_data(from.text));
     to.setNumber(from.number);
+    to.setAccount(as_data(from.account));
   }
   static void read(Wire::Reader from, peer_change& to) {
     to.what = static_cast<peer_change::verb>(from.getVerb());
     to.vhost = string_in(from.getVhost());
     to.text = string_in(from.getText());
     to.number = from.getNumber();
+    to.account = string_in(from.getAccount());
   }
 };
 

@@ -27,10 +27,12 @@ struct peer_change {
     add_filter = 0,     // text: the filter; number: its `live_scope`
     remove_filter = 1,  // the same
     claim = 2,          // text: the session's actor; number: the epoch of the new connection
+    reject = 3,         // Another user has the client id of this claim.
   };
   verb what = verb::claim;
   std::string vhost{}, text{};
   std::uint64_t number = 0;
+  std::string account{};  // of a claim's user; empty from a node of 0.5.0
 };
 
 struct peer_frame {

@@ -83,8 +83,10 @@ void clean_up(const state_turn& turn, session_state& state) {
 // A retained will is published by the actor that stores it [mqtt 12], which then also sends the response [mqtt 9].
 void publish_and_respond(const state_turn& turn, const session_state& state, const session_effects& effects,
                          const state_request* request) {
-  const auto response = encode_record(
-      state_response{effects.is_refused, request != nullptr ? state.news_for(*request) : session_state{}});
+  const auto response =
+      encode_record(state_response{.is_refused = effects.is_refused,
+                                   .session = request != nullptr ? state.news_for(*request) : session_state{},
+                                   .is_foreign = effects.is_foreign});
   for (const auto& message : effects.published) turn.publish(state.vhost, message);
   const auto will = effects.will ? with_arrival(effects.will, turn.raw.now()) : nullptr;
   if (will && view_of(*will).value().retain) {
@@ -99,6 +101,12 @@ void publish_and_respond(const state_turn& turn, const session_state& state, con
   }
   if (will) return turn.publish_will(state.vhost, will, response);
   turn.respond(turn.raw.caller(), response);
+}
+
+// Deleting the queue of an offline session frees its client id.
+bool is_in_use(const state_turn& turn, const session_state& state) {
+  if (state.run != 0) return true;
+  return !state.is_ended() && session_cleanup{turn, state}.find_queue(session_queue(state.client)) != nullptr;
 }
 
 void tell_run(const state_turn& turn, std::uint64_t run, operation::verb what) {
@@ -122,6 +130,8 @@ void run_session_turn(const state_turn& turn, const state_request* request) {
   if (is_tick) {
     clean_up(turn, state);
     state.advance(now, effects, stops);
+  } else if (state.is_other_user(*request) && is_in_use(turn, state)) {
+    effects.is_refused = effects.is_foreign = true;
   } else {
     effects = state.on(*request, now, stops);
   }

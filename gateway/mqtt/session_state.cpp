@@ -24,8 +24,10 @@ void start_connection(session_state& s, const state_request& request, std::int64
                       session_effects& effects, const downtime& stops) {
   const auto& first = request.operations.front();
   go_offline(s, now);
-  s.advance(first.what == operation::verb::clean_start ? end_of_time : now, effects, stops);
+  const bool starts_anew = first.what == operation::verb::clean_start || s.is_other_user(request);
+  s.advance(starts_anew ? end_of_time : now, effects, stops);
   s.was_present = !s.is_ended();
+  if (!s.was_present || s.account.empty()) s.account = first.text;
   s.vhost = request.vhost;
   s.client = request.client;
   s.epoch = request.epoch;
@@ -107,6 +109,10 @@ bool is_connect(const state_request& request) {
 }
 
 }  // namespace
+
+bool session_state::is_other_user(const state_request& request) const noexcept {
+  return is_connect(request) && are_different_users(account, request.operations.front().text);
+}
 
 session_effects session_state::on(const state_request& request, std::int64_t now, const downtime& stops) {
   session_effects effects;

@@ -6,6 +6,8 @@
 // A connection has one request outstanding, and repeats it until it has the response. Requests are numbered, so a repeated
 // one changes nothing. A connection with a higher epoch fences all earlier ones.
 //
+// A session belongs to the user who has connected to it. Another user never resumes it.
+//
 // Threads   plain values.
 #pragma once
 
@@ -16,6 +18,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace posthorn::mqtt {
@@ -51,7 +54,7 @@ struct operation {
   // The values are stored.
   enum class verb : std::uint8_t {
     // From a connection to its session.
-    connect = 0,      // number: the run of its node
+    connect = 0,      // number: the run of its node; text: its user's account, or empty from 0.5.0
     clean_start = 1,  // like `connect`
     set_will = 2,     // message, or none; number: the delay in seconds
     set_expiry = 3,   // number: seconds
@@ -83,6 +86,11 @@ struct operation {
   std::string text{};
 };
 
+// 0.5.0 does not name the user. An unknown user counts as the same, so that an upgrade locks out no client.
+[[nodiscard]] inline bool are_different_users(std::string_view one, std::string_view other) noexcept {
+  return !one.empty() && !other.empty() && one != other;
+}
+
 struct state_request {
   std::string vhost{}, client{};
   std::uint64_t epoch = 0;  // 0 if the sender is another actor
@@ -94,6 +102,7 @@ struct state_request {
 
 struct session_effects {
   bool is_refused = false;
+  bool is_foreign = false;  // It is refused because the session belongs to another user.
   std::vector<envelope_ptr> published{};
   envelope_ptr will{};
   std::uint64_t will_epoch = 0;
@@ -123,8 +132,11 @@ struct session_state {
       unerased{};  // It has taken these messages, and its queue may deliver them again.
   std::vector<subscription> left_shares{};  // Their bindings may still exist.
   bool was_lost = false;                    // Its last connection ended with its node.
+  std::string account{};  // The owner (access/account_name.hpp); empty if 0.5.0 has stored the session.
 
   [[nodiscard]] bool is_ended() const noexcept { return run == 0 && ends_at == 0; }
+  // Returns true if the request connects a user other than the owner. `on` would start a new session for it.
+  [[nodiscard]] bool is_other_user(const state_request& request) const noexcept;
   // A request from another actor publishes nothing, even if a will is due.
   session_effects on(const state_request& request, std::int64_t now, const downtime& stops = {});
   // Publishes the will and ends the session if their time has come.
@@ -142,6 +154,7 @@ struct state_response {
   std::string cursor{};                      // empty after the last page
   std::vector<std::uint32_t> rejected{};     // the indexes of operations that exceeded a limit
   std::uint64_t next_serial = 0;             // of the next retained message; 0 from an older version
+  bool is_foreign = false;                   // as in `session_effects`
 };
 
 }  // namespace posthorn::mqtt

@@ -183,6 +183,18 @@ TEST_CASE("topic permissions are asked for the routing key, of their exchange on
   CHECK(said(access_with(permissions).publish_topic("x", "u.w")) == "yes");
 }
 
+TEST_CASE("the queue of an MQTT session can be closed despite matching patterns", "[access]") {
+  auto may = access_with(a_user_with({".*", ".*", ".*"}));
+  CHECK(said(may.read_queue("mqtt-subscription-doorqos1")) == "yes");
+  may.exclude_session_queues();
+  CHECK(said(may.read_queue("mqtt-subscription-doorqos1")) ==
+        "read access to queue 'mqtt-subscription-doorqos1' in vhost 'v' refused for user 'u': it needs the "
+        "tag management");
+  CHECK(may.delete_queue("mqtt-subscription-doorqos1").has_value());
+  CHECK(may.bind_destination(resource_kind::queue, "mqtt-subscription-doorqos1").has_value());
+  CHECK(said(may.read_queue("mqtt-subscription-log")) == "yes");
+}
+
 TEST_CASE("a client id replaces {client_id} literally", "[access]") {
   vhost_permissions permissions{"u", "v"};
   REQUIRE(permissions.set("x", {"^{username}$", ""}).has_value());

@@ -8,8 +8,6 @@
 
 namespace posthorn {
 
-// The queue of a persistent MQTT session is an ordinary quorum queue.
-inline constexpr std::string_view session_queue_prefix = "mqtt-subscription-";
 inline constexpr std::string_view share_queue_prefix = "mqtt-share-";
 inline constexpr std::string_view durable_subscription_prefix = "amqp10-durable-";
 inline constexpr std::string_view shared_subscription_prefix = "amqp10-shared-";

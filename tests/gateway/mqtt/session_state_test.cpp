@@ -54,6 +54,32 @@ TEST_CASE("a stop of the node postpones the end of an MQTT session, but not its 
   CHECK(s.state.is_ended());
 }
 
+std::vector<operation> login_of(std::string account) {
+  return {{.what = verb::connect, .number = 77, .text = std::move(account)}, {verb::set_expiry, 10}};
+}
+
+TEST_CASE("another user never resumes an MQTT session", "[mqtt]") {
+  stored_session s;
+  s.on(5, 1, login_of("anna"));
+  s.on(5, 2, {{.what = verb::subscribe, .subscription = {"a"}}, {verb::disconnect}});
+  CHECK(!s.state.is_other_user({.operations = login_of("anna")}));
+  CHECK(s.state.is_other_user({.operations = login_of("anna\t(ldap)")}));
+  s.on(6, 1, login_of("bob"));
+  CHECK(!s.state.was_present);
+  CHECK(s.state.subscriptions.empty());
+  CHECK(s.state.account == "bob");
+}
+
+TEST_CASE("an MQTT session of an older version belongs to the user of its next login", "[mqtt]") {
+  stored_session s;
+  s.on(5, 1, login_of(""));
+  s.on(6, 1, login_of("anna"));
+  CHECK(s.state.was_present);
+  s.on(7, 1, login_of(""));
+  CHECK(s.state.was_present);
+  CHECK(s.state.account == "anna");
+}
+
 TEST_CASE("an MQTT packet identifier publishes once until it is released", "[mqtt]") {
   stored_session s;
   s.connect(5);
