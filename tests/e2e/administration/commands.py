@@ -329,7 +329,7 @@ def test_a_settings_file_with_every_setting(t):
         equal((done.returncode, done.stderr), (0, ""))
         return tomllib.loads(done.stdout)
 
-    equal(settings("--config", path), settings("--strict-sends", "true"), "defaults")
+    equal(settings("--config", path), settings(), "defaults")
     refused = t.posthorn("init", path)
     equal((refused.returncode, refused.stderr), (1, f"posthorn: {path} already exists: choose another file name\n"))
 

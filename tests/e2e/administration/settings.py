@@ -98,11 +98,13 @@ def test_mistakes_are_named(t):
 
 
 def test_settings_that_are_always_true_refuse_false(t):
-    for key in ("retained_within_quota", "copy_per_subscription_id"):
-        equal(posthornd(t, "--mqtt-" + key.replace("_", "-"), "true", "--print-config").returncode, 0)
-        code, lines = mistaken(t, f"[mqtt]\n{key} = false\n")
+    for table, key, flag in (("mqtt", "retained_within_quota", "--mqtt-retained-within-quota"),
+                             ("mqtt", "copy_per_subscription_id", "--mqtt-copy-per-subscription-id"),
+                             ("access", "strict_sends", "--strict-sends")):
+        equal(posthornd(t, flag, "true", "--print-config").returncode, 0)
+        code, lines = mistaken(t, f"[{table}]\n{key} = false\n")
         equal(code, 78)
-        require(f"mqtt.{key} cannot be false: remove it" in " ".join(lines), lines)
+        require(f"{table}.{key} cannot be false: remove it" in " ".join(lines), lines)
 
 
 def test_bad_flags(t):

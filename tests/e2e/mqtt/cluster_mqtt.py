@@ -7,11 +7,13 @@ import mqtt_connections
 import mqtt_delivery
 import mqtt_durability
 import mqtt_interop
+import mqtt_owners
 import mqtt_retained
 import mqtt_sessions
 import mqtt_wills
 from cluster_harness import cluster
 from harness import equal, poll, require, skip
+from mqtt_access import ANN, add_user
 from mqtt_exactly_once import run_through
 from mqtt_raw import connect_frame, subscribe_frame, will_of
 from mqtt_stage import scenarios_of, stage
@@ -54,6 +56,15 @@ def test_sessions_and_shares_move_between_nodes(t):
 def test_takeovers_and_wills_between_nodes(t):
     """[mqtt 8] [mqtt 9] [mqtt 10]"""
     play_scenarios(t, mqtt_connections, mqtt_wills)
+
+
+def test_a_session_belongs_to_its_user_on_every_node(t):
+    group, s = three_nodes(t, down_after=None)
+    add_user(s)
+    for _ in group:
+        poll("the node knows the user", lambda: s.refusal(**ANN) == 0)
+    mqtt_owners.keeps_connections(s)
+    mqtt_owners.keeps_stored_sessions(s)
 
 
 def test_a_will_on_a_slow_link_precedes_the_new_connections_messages(t):
@@ -222,7 +233,14 @@ def test_mqtt_through_an_upgrade(t, older):
         reader = s.persistent(node=target).subscribe(f"from/{source}", 1)
         s.connect(node=source).publish(f"from/{source}", "mixed", 1, retain=True)
         equal(reader.take().payload, b"mixed")
+    add_user(s)
+    device = s.persistent(node=three).subscribe("door", 1)
+    device.disconnect()
+    s.resume(device, node=one).disconnect()
+    s.resume(device, node=three).disconnect()
     upgrade(t, group, three)
+    s.resume(device).disconnect()
+    mqtt_owners.require_refused(s, device.id, **ANN)
     reader = s.persistent(node=three).subscribe("news", 1)
     s.connect(node=one).publish("news", "first", 1)
     equal(reader.take().payload, b"first")

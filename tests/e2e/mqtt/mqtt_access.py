@@ -160,7 +160,8 @@ def test_subscriptions_are_checked_again_at_resumption(t):
     s.connect().publish("private", "kept")
     permit_topics(s, read="^public$", write="")
     equal(s.refusal(5, client.id, clean=False, session_expiry=600, **ANN), 0x87)
-    s.resume(client).expect("kept")
+    s.api("DELETE", "topic-permissions/%2F/ann", status=204)
+    s.resume(client, **ANN).expect("kept")
     s.persistent(client_id=client.id, clean=True, **ANN).silent()
 
 

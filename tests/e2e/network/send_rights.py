@@ -6,14 +6,13 @@ from applications import GUEST, WITHIN, add_user, call, count_of, request, start
 from harness import closes, equal, poll, require
 from link_stage import site
 
-STRICT = {"POSTHORN_ACCESS_STRICT_SENDS": "true"}
 DEFAULT = r"^amq\.default$"
 
 
-def with_mailer(t, **environment):
-    """The user mailer may send to queues, and has no right on any actor or topic."""
+def with_mailer(t, write=DEFAULT, **environment):
+    """By default, the user mailer may send to queues, and has no right on any actor or topic."""
     node = theatre(t, **environment)
-    add_user(node, "mailer", DEFAULT, "^(mail|till)$")
+    add_user(node, "mailer", write, "^(mail|till)$")
     node.api("PUT", "queues/%2F/mail", {"durable": True}, 201)
     return node
 
@@ -34,17 +33,13 @@ def take(channel, queue="mail"):
 
 
 def denied(right, what, user="mailer"):
-    hint = ": it needs the tag management" if right == "management" else ""
+    hint = {"management": ": it needs the tag management", "write": ": grant it with `posthorn permissions set`"}.get(right, "")
     return closes(403, f"ACCESS_REFUSED - {right} access to {what} in vhost '/' refused for user '{user}'{hint}")
-
-
-def advice(node):
-    return [each for each in node.api("GET", "problems") if each["code"] == "unchecked_sends"]
 
 
 def test_a_run_needs_the_rights_that_it_needs_over_http(t):
     node = with_mailer(t)
-    add_user(node, "clerk", DEFAULT, "^(mail|booking/open)$", "management")
+    add_user(node, "clerk", DEFAULT + "|^booking/secret$", "^(mail|booking/open)$", "management")
     for name in ("open", "secret"):
         start_booking(node, name, 1)
     for command in ("steps", "cancel", "retry", "skip", "terminate", "history", "reset"):
@@ -67,14 +62,14 @@ def test_a_run_needs_the_rights_that_it_needs_over_http(t):
 
 
 def test_keys_given_over_http_are_private(t):
-    node = with_mailer(t)
+    node = with_mailer(t, DEFAULT + "|^counter/")
     mailer, digest = channel_of(node, "mailer"), hashlib.sha256(b"3:appk").hexdigest()
     keyed = {"reply_to": "mail", "headers": {"x-idempotency-key": digest}}
     call(node, "counter/a/Add", key="k")
     send(mailer, "counter/a", "posthorn.poll", **keyed)
     equal(take(mailer).properties["type"], "posthorn.unknown")
 
-    add_user(node, "other", DEFAULT)
+    add_user(node, "other", DEFAULT + "|^counter/")
     for sender in (mailer, channel_of(node, "other")):
         send(sender, "counter/b", "Add", **keyed)
         equal(json.loads(take(mailer).body), {"count": 1})
@@ -83,9 +78,10 @@ def test_keys_given_over_http_are_private(t):
         send(mailer, "counter/a", "posthorn.poll", headers={"x-idempotency-key": "posthorn.private." + digest})
 
 
-def with_detour(node):
-    """Returns a channel whose messages to amq.fanout are dead-lettered at once, by their own routing keys."""
-    node.api("PUT", "queues/%2F/detour", {"durable": True, "arguments": {"x-message-ttl": 0, "x-dead-letter-exchange": ""}}, 201)
+def with_detour(node, key=None):
+    """Returns a channel whose messages to amq.fanout are dead-lettered at once, by `key` or their own routing keys."""
+    arguments = {"x-message-ttl": 0, "x-dead-letter-exchange": ""} | ({"x-dead-letter-routing-key": key} if key else {})
+    node.api("PUT", "queues/%2F/detour", {"durable": True, "arguments": arguments}, 201)
     node.connect().channel().bind("detour", "amq.fanout")
     add_user(node, "sender", r"^amq\.fanout$", "^mail$")
     return channel_of(node, "sender")
@@ -101,14 +97,14 @@ def wait_forbidden_letter(node, key):
 
 def test_a_dead_letter_cannot_record_a_reply_under_a_private_key(t):
     node = with_mailer(t)
-    sender, key = with_detour(node), "posthorn.private." + hashlib.sha256(b"3:appk").hexdigest()
+    sender, key = with_detour(node, "counter/a"), "posthorn.private." + hashlib.sha256(b"3:appk").hexdigest()
     send(sender, "counter/a", "Add", exchange="amq.fanout", reply_to="mail", headers={"x-idempotency-key": key})
     equal(json.loads(take(sender).body), {"count": 1})
     equal(call(node, "counter/a/Add", key="k").body, {"count": 2})
 
 
-def test_a_dead_letter_does_not_bypass_strict_sends(t):
-    node = with_mailer(t, **STRICT)
+def test_a_dead_letter_does_not_reach_an_actor_by_its_own_key(t):
+    node = with_mailer(t)
     sender = with_detour(node)
     for to in ("counter/a", "mail"):
         send(sender, to, "Add", exchange="amq.fanout")
@@ -117,20 +113,19 @@ def test_a_dead_letter_does_not_bypass_strict_sends(t):
     wait_forbidden_letter(node, "counter/a")
 
 
-def test_the_node_advises_strict_sends(t):
+def test_write_on_the_default_exchange_reaches_only_queues(t):
     node = with_mailer(t)
-    mailer = channel_of(node, "mailer")
-    send(mailer, "mail", "Add")
-    equal((call(node, "counter/a/Add").status, advice(node)), (200, []))
-    for _ in range(2):
-        send(mailer, "counter/a", "Add")
-    equal((count_of(node, "a"), len(advice(node)), node.http_get("/healthz", WITHIN)[0]), (3, 1, 200))
-    poll("one warning names the setting", lambda: node.log().count("access.strict_sends") == 1)
+    node.api("PUT", "topics/%2F/payments", {}, 201)
+    send(channel_of(node, "mailer"), "mail", "Add")
+    for to, what in (("counter/a", "actor 'counter/a'"), ("payments-0", "topic 'payments'")):
+        with denied("write", what):
+            send(channel_of(node, "mailer"), to, "Add")
+    equal(count_of(node, "a"), 0)
     require("\nposthorn_unpermitted_sends_total 2" in node.http_get("/metrics", WITHIN)[1], "the sends are counted")
 
 
-def test_strict_sends_need_write_on_the_name(t):
-    node = with_mailer(t, **STRICT)
+def test_sends_need_write_on_the_name(t):
+    node = with_mailer(t)
     node.api("PUT", "users/mailer", {"tags": "management"}, 204)
     node.api("PUT", "permissions/%2F/mailer", {"configure": "^mail", "write": r"^(amq\.|counter/own$|own$)", "read": "^mail"}, 204)
     for topic in ("orders", "own"):
@@ -156,11 +151,11 @@ def test_strict_sends_need_write_on_the_name(t):
     send(mailer, "counter/a", "Add", correlation_id="ask-1-1-0")
     moved = request(node, "POST", "/api/queues/%2F/mail/move", {"queue": "counter/a"}, "mailer:secret").body
     require("write access to actor" in json.dumps(moved), moved)
-    equal(([count_of(node, name) for name in ("a", "own", "bound")], advice(node)), ([0, 1, 1], []))
+    equal([count_of(node, name) for name in ("a", "own", "bound")], [0, 1, 1])
 
 
 def test_a_link_has_the_rights_of_its_owner(t):
-    node = with_mailer(t, **STRICT)
+    node = with_mailer(t)
     node.api("PUT", "users/mailer", {"tags": "policymaker"}, 204)
     send(channel_of(node, "mailer"), "mail", "Add")
     for mode in ("on-confirm", "on-publish"):
@@ -173,7 +168,7 @@ def test_a_link_has_the_rights_of_its_owner(t):
 
 
 def test_a_worker_may_reply_but_not_recall(t):
-    node = with_mailer(t, THEATRE_SALES="1", **STRICT)
+    node = with_mailer(t, THEATRE_SALES="1")
     arguments = {"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "till/0"}
     node.api("PUT", "queues/%2F/till", {"durable": True, "arguments": arguments}, 201)
     call(node, "sale/a/Book?wait=0", {"show": "a"}, user=GUEST)

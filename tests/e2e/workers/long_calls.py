@@ -7,7 +7,7 @@ import sagas
 import typescript_sdk
 from applications import GUEST, WITHIN, add_user, call, request, theatre, wait_for_run, workflows
 from harness import equal, poll, require
-from send_rights import DEFAULT, STRICT, channel_of, send, take
+from send_rights import DEFAULT, channel_of, send, take
 
 SERVICE = """
 import { serve, workflow } from 'posthorn';
@@ -22,7 +22,7 @@ await serve('jobs', [job, burst]);
 
 
 def served(t):
-    node = theatre(t, THEATRE_REHEARSALS="1", **STRICT)
+    node = theatre(t, THEATRE_REHEARSALS="1")
     typescript_sdk.worker(t, node, SERVICE)
     return node
 

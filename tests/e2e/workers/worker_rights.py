@@ -1,4 +1,4 @@
-"""The permissions on a worker's kinds, which hold without access.strict_sends: docs/operating/access.md."""
+"""The permissions on a worker's kinds: docs/operating/access.md."""
 import amqp10_raw
 import mqtt_stage
 import stomp_clients
