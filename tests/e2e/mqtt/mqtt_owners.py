@@ -87,4 +87,4 @@ def test_other_protocols_do_not_reach_a_session(t):
     with stomp_clients.fails("read access to topic"):
         stomp_clients.client(s.node.port, login=(ANN["user"], ANN["password"]), client_id=owner.id).subscribe("/topic/to." + owner.id)
     s.api("PUT", "users/ann", {"tags": "management"}, 204)
-    equal(s.node.connect(**ANN).channel().count(queue), 1, "a management tag opens the queue")
+    equal(s.node.connect(**ANN).channel().count(queue), (1, 0), "a management tag opens the queue")
