@@ -1,12 +1,11 @@
 #include "base/key_sources.hpp"
 
 #include "base/master_keys.hpp"
+#include "base/secret_file.hpp"
 
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -23,15 +22,6 @@ namespace {
 constexpr int key_poll_milliseconds = 20;
 
 error key_system_error(int code) { return refused(std::generic_category().message(code)); }
-
-// Containers mount secrets read-only, and readable by all of the container's users.
-bool is_open_to_other_users(int file) {
-  struct stat status {};
-  struct statvfs mount {};
-  return ::fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
-         (status.st_mode & (S_IROTH | S_IWOTH)) != 0 &&
-         (::fstatvfs(file, &mount) != 0 || (mount.f_flag & ST_RDONLY) == 0);
-}
 
 // The shell gets its own process group, default signal handling, and none of the node's files but stderr.
 result<pid_t> spawn_key_command(std::string command, int output) {
@@ -68,10 +58,8 @@ public:
   result<void> read_file(const std::filesystem::path& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) return key_system_error(errno);
-    auto read =
-        is_open_to_other_users(file)
-            ? result<void>{refused("every user of this machine has access to it: run `chmod o-rw` on it")}
-            : read_to_end(file);
+    auto read = check_private_file(file);
+    if (read) read = read_to_end(file);
     ::close(file);
     return read;
   }

@@ -56,8 +56,8 @@ std::vector<std::string> words_of(std::string_view text) {
 }
 
 std::string slip_of_copying(std::span<const std::string> arguments) {
-  for (const auto& argument : arguments) {
-    std::string_view rest = argument;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    std::string_view rest = arguments[i];
     for (bool is_first = true; !rest.empty(); is_first = false) {
       const auto character = take_character(rest);
       const char* const what = is_first && is_odd_hyphen(character) ? "starts with a typographic dash: type -"
@@ -65,7 +65,8 @@ std::string slip_of_copying(std::span<const std::string> arguments) {
                                : is_odd_space(character) || is_invisible(character)
                                    ? "contains a no-break or invisible space: type a plain space"
                                    : nullptr;
-      if (what != nullptr) return "'" + argument + "' " + what;
+      // The argument may be a password, so it is not quoted.
+      if (what != nullptr) return "argument " + std::to_string(i + 1) + ' ' + what;
     }
   }
   return {};

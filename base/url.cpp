@@ -91,6 +91,21 @@ std::string percent_encode(std::string_view text) {
   return out;
 }
 
+std::string without_url_passwords(std::string text) {
+  for (auto at = text.find("://"); at != std::string::npos; at = text.find("://", at)) {
+    at += 3;
+    const auto rest = std::string_view{text}.substr(at);
+    const auto url = rest.substr(0, std::min(rest.find_first_of(" \n\""), rest.find("://")));
+    const auto colon = url.find(':'), end = url.rfind('@');
+    if (end == std::string_view::npos || colon >= std::min(end, url.find('/'))) continue;
+    // In "host:443/a@b", the colon begins a port.
+    const auto after_digits = url.find_first_not_of("0123456789", colon + 1);
+    if (after_digits > colon + 1 && url[after_digits] == '/') continue;
+    text.replace(at + colon + 1, end - colon - 1, "***");
+  }
+  return text;
+}
+
 std::optional<std::string> percent_decode(std::string_view text) {
   const auto encoded = boost::urls::make_pct_string_view(text);
   if (!encoded) return std::nullopt;

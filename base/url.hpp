@@ -36,6 +36,8 @@ enum class url_fault : std::uint8_t {
 [[nodiscard]] std::optional<std::string_view> url_scheme(std::string_view text) noexcept;
 // Any scheme is accepted.
 [[nodiscard]] boost::system::result<url_parts, url_fault> parse_url(std::string_view text);
+// Returns the text with "***" in place of the password of each URL in it, for errors that quote what somebody has written.
+[[nodiscard]] std::string without_url_passwords(std::string text);
 // Returns nullopt if a '%' is not followed by two hexadecimal digits. A '+' stays as it is.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
 // Escapes all but the unreserved characters of RFC 3986.

@@ -1,6 +1,9 @@
 #include "cli/command_line.hpp"
 
+#include "base/password_text.hpp"
+#include "base/secret_file.hpp"
 #include "base/typed_text.hpp"
+#include "base/url.hpp"
 #include "base/version.hpp"
 #include "cli/command.hpp"
 #include "cli/migrate/migrate.hpp"
@@ -11,7 +14,6 @@
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/usage_error.hpp"
 #include "net/http/authorization.hpp"
-#include "node/config/password_text.hpp"
 #include "node/standard_output.hpp"
 
 #include <CLI/CLI.hpp>
@@ -176,7 +178,12 @@ result<std::string> find_bearer_token(const CLI::App& app) {
     return std::string{};
   }
   const auto source = token.empty() ? file : "POSTHORN_TOKEN";
-  auto text = token.empty() ? password_in_file(file) : password_from(token);
+  if (token.empty()) {
+    const auto read = read_secret_file(file);
+    if (!read) return refused("no usable token: " + read.error().text);
+    token = read->reveal();
+  }
+  auto text = password_from(token);
   if (!text) return refused("no usable token: " + text.error().text);
   if (!http::parse_bearer_authorization("Bearer " + *text))
     return refused(source + " must contain only the access token, without quotes, JSON or the word Bearer");
@@ -195,9 +202,9 @@ result<void> find_password(const CLI::App& app, command_context& context, const 
   if (!word.empty()) {
     context.access.password = word;
   } else if (!from.empty()) {
-    auto read = password_in_file(from);
+    const auto read = read_secret_file(from);
     if (!read) return read.error();
-    context.access.password = std::move(*read);
+    context.access.password = read->reveal();
   } else if (context.access.user != "guest" && &context.out == &std::cout && has_somebody_to_ask()) {
     auto typed = ask_for_password("Password for " + context.access.user + ": ");
     if (!typed) return typed.error();
@@ -415,7 +422,7 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
       err << "posthorn: " << *advice << " is not supported: " << advice_about(*advice) << '\n';
       return to_int(exit_code::wrong_usage);
     }
-    err << without_literal_marks(usage_error(app, failure));
+    err << without_url_passwords(without_literal_marks(usage_error(app, failure)));
     if (!copied_badly.empty()) err << "posthorn: " << printable(copied_badly) << '\n';
     return to_int(exit_code::wrong_usage);
   }

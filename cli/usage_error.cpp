@@ -59,17 +59,22 @@ std::string usage_error(const CLI::App& app, const CLI::ParseError& failure) {
   const bool is_missing = failure.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError);
   if (!is_extra && !is_missing) return "posthorn: " + std::string{failure.what()} + perhaps({}, path);
   if (!commands.empty()) {
-    if (word != rest.end()) {
+    // The word after an unknown option may be its value.
+    if (word != rest.end() && (word == rest.begin() || rest.front() == "--")) {
       return "posthorn: unknown command '" + *word + "'" + perhaps(closest_word(*word, commands), path);
     }
     if (rest.empty())
       return "posthorn: `" + path + "` needs a command: " + listed(commands_of(*at, false)) +
              perhaps({}, path);
   }
-  if (const auto option = std::find_if(rest.begin(), rest.end(), is_option); option != rest.end()) {
-    const auto name = option->substr(0, option->find('='));
-    return "posthorn: unknown option '" + name + "'" + perhaps(closest_word(name, options_of(at)), path);
-  }
+  const auto option = std::find_if(rest.begin(), rest.end(), is_option);
+  const auto name = option == rest.end() ? std::string{} : option->substr(0, option->find('='));
+  const std::string meant{closest_word(name, options_of(at))};
+  // A password may begin with a dash, or have been split at a space.
+  if (is_extra && at->get_option_no_throw("PASSWORD") != nullptr)
+    return "posthorn: unexpected argument, which is not shown because it may be a password" +
+           perhaps(meant, path);
+  if (!name.empty()) return "posthorn: unknown option '" + name + "'" + perhaps(meant, path);
   if (word != rest.end()) return "posthorn: unexpected argument '" + *word + "'" + perhaps({}, path);
   return "posthorn: " + std::string{failure.what()} + perhaps({}, path);
 }

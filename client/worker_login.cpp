@@ -3,14 +3,12 @@
 #include "access/token_shape.hpp"
 #include "base/exception_text.hpp"
 #include "base/letter_case.hpp"
-#include "base/readable_text.hpp"
-#include "base/saved_text.hpp"
+#include "base/secret_file.hpp"
 #include "base/url.hpp"
 #include "client/client_tls.hpp"
 
 #include <boost/json/value.hpp>
 #include <cstdlib>
-#include <fstream>
 #include <random>
 #include <sstream>
 
@@ -28,19 +26,11 @@ std::string environment_text(const std::string& name) {
 }
 
 result<std::string> environment_secret(const std::string& name) {
-  constexpr std::streamsize size_max = 32 << 10;
   const auto path = environment_text(name + "_FILE");
   if (auto direct = environment_text(name); !direct.empty() || path.empty()) return direct;
-  const auto which = name + "_FILE " + in_quotes(path);
-  std::string bytes(size_max + 1, '\0');
-  std::ifstream file{path, std::ios::binary};
-  bytes.resize(static_cast<std::size_t>(file.read(bytes.data(), size_max + 1).gcount()));
-  if (!file.eof() || bytes.empty()) return refused(which + " cannot be read, is empty, or exceeds 32 KiB");
-  auto text = saved_text(bytes);
-  if (!text) return with_context(which + ": ", text.error());
-  text->erase(text->find_last_not_of("\r\n") + 1);
-  if (text->empty()) return refused(which + " is empty");
-  return text;
+  const auto read = read_secret_file(path);
+  if (!read) return with_context(name + "_FILE: ", read.error());
+  return std::string{read->reveal()};
 }
 
 // A comma or a slash in a password ends the address early, so the start of the password would become a host or a port.

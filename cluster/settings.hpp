@@ -31,11 +31,10 @@ struct cluster_settings {
   // The addresses of the nodes that form the cluster at their first start. If empty, the node founds a
   // cluster by itself.
   std::vector<std::string> nodes{};
-  std::filesystem::path secret_file{};  // the same on all nodes; or use the three files below
-  std::filesystem::path certificate{};  // this node's own, in PEM
-  std::filesystem::path key{};          // the certificate's private key
-  // Must have signed the certificates of all nodes, and no others.
-  std::filesystem::path ca{};
+  std::filesystem::path secret_file{};         // the same on all nodes; or use the three files below
+  std::filesystem::path certificate{};         // this node's own, in PEM
+  std::filesystem::path key{};                 // the certificate's private key
+  std::filesystem::path ca{};                  // has signed the certificates of all nodes
   std::chrono::milliseconds down_after{5000};  // a node that is silent for this long counts as down
   bool keeps_queues = true;                    // false: queues that its clients declare live on other nodes
   unsigned groups_per_node = 2;  // journal groups shared by its new queues with the same replica count
@@ -51,6 +50,11 @@ struct cluster_settings {
   unsigned link_threads =
       0;               // threads for large transfers between nodes; 0 chooses by the number of CPU cores
   bool relays = true;  // if false, the node neither uses a third node to bridge a cut link, nor acts as one
+  // While the secret is being replaced, the file with the one that other nodes may still use.
+  std::filesystem::path previous_secret_file{};
+  // A node's certificate must contain one of these host names, IP addresses or patterns "*.DOMAIN". If empty, they are
+  // the hosts of `nodes`.
+  std::vector<std::string> certificate_names{};
 };
 
 namespace cluster {

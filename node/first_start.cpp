@@ -1,6 +1,6 @@
 #include "node/first_start.hpp"
 
-#include "node/config/password_text.hpp"
+#include "base/secret_file.hpp"
 
 #include <pwd.h>
 #include <sys/stat.h>
@@ -25,11 +25,11 @@ result<first_user> first_user_of(const settings& chosen) {
   out.name = chosen.access_default_user.text;
   out.vhost = chosen.access_default_vhost.text;
   if (chosen.access_default_password) {
-    out.password = secret{chosen.access_default_password->text};
+    out.password = *chosen.access_default_password;
   } else if (chosen.access_default_password_file) {
-    auto read = password_in_file(*chosen.access_default_password_file);
+    auto read = read_secret_file(*chosen.access_default_password_file);
     if (!read) return refused("access.default_password_file: " + read.error().text);
-    out.password = secret{std::move(*read)};
+    out.password = std::move(*read);
   }
   return out;
 }

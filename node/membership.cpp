@@ -156,6 +156,8 @@ result<void> node_membership::prepare(broker_settings& wanted) {
                "cluster join HOST:PORT` to rejoin");
     return {};
   }
+  // The configured nodes decide which certificates are admitted, also after `cluster join`.
+  cluster_->certificate_names = cluster::certificate_names_of(*cluster_);
   if (choice_ && choice_->joins != cluster_choice::by_discovery) cluster_->nodes = {choice_->joins};
   if (choice_ && choice_->ends_standby) cluster_->is_standby = false;
   read_promotion();

@@ -7,7 +7,7 @@ configure_file(input: 'sample_settings.hpp.in', output: 'sample_settings.hpp',
 # What the command line uses too. It needs no CAF.
 node_base = static_library('node_base',
   'admin_token.cpp', 'private_file.cpp', 'service_notifier.cpp', 'standard_output.cpp',
-  'config/daemon_options.cpp', 'config/log.cpp', 'config/password_text.cpp', 'config/rabbitmq_config.cpp',
+  'config/daemon_options.cpp', 'config/log.cpp', 'config/rabbitmq_config.cpp',
   'config/rabbitmq_formation.cpp', 'config/setting_faults.cpp', 'config/setting_table.cpp', 'config/setting_value.cpp',
   'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp', 'config/endpoint_setting.cpp',
   'config/config_term.cpp', 'config/login_setting.cpp', 'config/rabbitmq_ldap_queries.cpp', 'config/rabbitmq_logins.cpp',

@@ -70,7 +70,7 @@ result<std::chrono::sys_seconds> check_token_times(const boost::json::object& cl
 
 result<void> check_issuer_and_audience(const boost::json::object& claims, const oauth_settings& settings) {
   const auto issuer = jose::string_at(claims, "iss");
-  if (!settings.issuer.empty() && issuer != settings.issuer)
+  if (issuer != settings.issuer)
     return refused("the token's issuer is " + jose::for_log(issuer) + ", not " + in_quotes(settings.issuer));
   if (!settings.verify_aud || jose::includes(claims, "aud", settings.resource_server_id)) return {};
   const auto* audience = claims.if_contains("aud");

@@ -11,7 +11,7 @@ namespace {
 
 result<void> bind_service_account(ldap_connection& server, const ldap_settings& given) {
   if (given.bind_dn.empty()) return {};
-  auto bound = server.bind(given.bind_dn, given.bind_password);
+  auto bound = server.bind(given.bind_dn, given.bind_password.reveal());
   if (bound || bound.error().code != errc::refused) return bound;
   return refused(bound.error().text + "; check auth.ldap.bind_dn and its password");
 }
@@ -21,7 +21,7 @@ public:
   ldap_login_steps(ldap_connection& server, const ldap_settings& given, const std::string& name)
       : server_{server}, settings_{given}, name_{name} {}
 
-  // These two return the user's DN.
+  // These three return the user's DN.
   result<std::string> authenticate(const secret& password) {
     if (!settings_.user_dn_pattern.empty()) {
       const auto bind_name = ldap_bind_name(settings_.user_dn_pattern, name_);
@@ -47,6 +47,20 @@ public:
     if (found->size() != 1)
       return refused("the search for the user found " + std::to_string(found->size()) + " entries");
     return found->front();
+  }
+
+  // The server rejects the bind of a disabled account, but a user without a password never binds.
+  result<std::string> find_enabled_user() {
+    auto dn = find_user();
+    if (!dn) return dn;
+    // These are the marks of Active Directory, OpenLDAP and 389 Directory Server. They need a search of their own,
+    // because the negation of an attribute that the server does not know matches nothing.
+    const auto marked = server_.search(
+        *dn, scope::entry,
+        "(|(userAccountControl:1.2.840.113556.1.4.803:=2)(pwdAccountLockedTime=*)(nsAccountLock=TRUE))");
+    if (!marked) return marked.error();
+    if (!marked->empty()) return refused("the account " + *dn + " is disabled or locked in the directory");
+    return dn;
   }
 
   result<ldap_memberships> memberships_of(const std::string& dn) {
@@ -139,7 +153,7 @@ private:
 result<identity_ptr> ldap_log_in(ldap_connection& server, const ldap_settings& settings,
                                  const std::string& name, const std::optional<secret>& password) {
   ldap_login_steps steps{server, settings, name};
-  const auto dn = password ? steps.authenticate(*password) : steps.find_user();
+  const auto dn = password ? steps.authenticate(*password) : steps.find_enabled_user();
   if (!dn) return dn.error();
   const auto memberships = steps.memberships_of(*dn);
   if (!memberships) return memberships.error();

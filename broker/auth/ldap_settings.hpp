@@ -3,6 +3,8 @@
 // Threads   plain values.
 #pragma once
 
+#include "base/secret.hpp"
+
 #include <chrono>
 #include <cstddef>
 #include <string>
@@ -10,7 +12,8 @@
 
 namespace posthorn {
 
-// Tags and permissions for the users who are in all of `groups`. Without a group, it applies to every user.
+// Tags and permissions for the users who are in all of `groups`. Without a group, it applies to every user;
+// a configuration asks for that with group = "*".
 struct ldap_grant {
   // DNs. With {vhost} in its first component, a DN stands for one group per virtual host.
   std::vector<std::string> groups{};
@@ -31,7 +34,8 @@ struct ldap_settings {
   std::string user_dn_pattern{};       // the name to bind with; contains {username}
   std::string user_base{};             // where to search for the user's entry; empty: no search
   std::string user_filter = "(uid={username})";
-  std::string bind_dn{}, bind_password{};  // the service account for searches; empty: none
+  std::string bind_dn{};  // the service account for searches; empty: none
+  secret bind_password{};
   std::string member_attribute = "member";
   std::string
       nested_group_base{};  // where to search for groups within groups; empty: only direct members count

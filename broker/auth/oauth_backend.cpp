@@ -32,8 +32,6 @@ result<void> check_key_source(const oauth_settings& settings) {
                    " is not one of auth.oauth2.signing_keys");
   }
   const bool discovers = settings.jwks_uri.empty();
-  if (discovers && settings.issuer.empty())
-    return refused("OAuth 2 needs the provider's keys: set auth.oauth2.issuer, jwks_uri or signing_keys");
   if (const auto checked = check_provider_url(discovers ? settings.issuer : settings.jwks_uri); !checked)
     return refused((discovers ? "auth.oauth2.issuer " : "auth.oauth2.jwks_uri ") + checked.error().text);
   return {};
@@ -42,6 +40,8 @@ result<void> check_key_source(const oauth_settings& settings) {
 result<void> check_oauth_values(const oauth_settings& settings) {
   if (settings.resource_server_id.empty())
     return refused("OAuth 2 needs auth.oauth2.resource_server_id: set it to the audience of the tokens");
+  if (settings.issuer.empty())
+    return refused("OAuth 2 needs auth.oauth2.issuer: set it to the claim `iss` of the tokens");
   for (const auto& name : settings.algorithms) {
     if (std::count(signature_algorithms.begin(), signature_algorithms.end(), name) != 0) continue;
     return refused("auth.oauth2.algorithms: " + in_quotes(name) +
@@ -87,8 +87,6 @@ public:
       auto provider =
           oauth_provider::make(settings_.ca_file, settings_.timeout, [this] { return is_stopping_.load(); });
       if (!provider) return provider.error();
-      if (settings_.issuer.empty())
-        warn_once("auth.oauth2.issuer is not set, so the issuer of tokens is not checked");
       fetcher_ = std::thread{[this, source = std::move(*provider)] { run_fetcher(source); }};
     }
     checker_ = std::thread{[this] { run_checker(); }};

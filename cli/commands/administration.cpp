@@ -2,6 +2,7 @@
 // the rules for its queues. docs/operating/access.md explains them.
 #include "base/answer_field.hpp"
 #include "base/json_parse.hpp"
+#include "base/password_text.hpp"
 #include "base/quantity.hpp"
 #include "base/typed_text.hpp"
 #include "cli/api_request.hpp"
@@ -12,7 +13,6 @@
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/usage_error.hpp"
-#include "node/config/password_text.hpp"
 #include "node/private_file.hpp"
 
 #include <CLI/CLI.hpp>

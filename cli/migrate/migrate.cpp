@@ -1,13 +1,13 @@
 #include "cli/migrate/migrate.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/secret_file.hpp"
 #include "cli/api_request.hpp"
 #include "cli/migrate/record.hpp"
 #include "cli/migrate/report.hpp"
 #include "cli/migrate/steps.hpp"
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/terminal/text_table.hpp"
-#include "node/config/password_text.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -41,9 +41,9 @@ result<source_address> given_address(const command_options& given) {
     if (failure) return refused("cannot find the current directory: " + failure.message());
   }
   if (!given.password_file.empty()) {
-    auto read = password_in_file(given.password_file);
+    const auto read = read_secret_file(given.password_file);
     if (!read) return read.error();
-    out->password = std::move(*read);
+    out->password = read->reveal();
   }
   const char* const variable = std::getenv("POSTHORN_FROM_PASSWORD");
   if (out->password.empty() && variable != nullptr) out->password = variable;

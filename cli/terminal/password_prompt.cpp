@@ -1,7 +1,7 @@
 #include "cli/terminal/password_prompt.hpp"
 
+#include "base/password_text.hpp"
 #include "cli/terminal/terminal.hpp"
-#include "node/config/password_text.hpp"
 
 #include <poll.h>
 #include <termios.h>

@@ -2,12 +2,11 @@
 // there, under a lease that each look renews.
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
-#include "base/saved_text.hpp"
+#include "base/secret_file.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/discovery/web_request.hpp"
 
 #include <algorithm>
-#include <fstream>
 
 namespace posthorn::cluster::discovering {
 namespace {
@@ -15,19 +14,6 @@ namespace {
 // The key of a node that has died goes after this time. It outlasts two looks that fail.
 constexpr int lease_seconds = 10;
 constexpr std::chrono::milliseconds sign_off_time{300};
-
-// The file is read for each login, so that the password can be changed while the node runs.
-result<std::string> etcd_password_in(const std::filesystem::path& file) {
-  constexpr std::streamsize size_max = 4096;
-  std::ifstream in{file, std::ios::binary};
-  std::string bytes(size_max, '\0');
-  bytes.resize(static_cast<std::size_t>(in.read(bytes.data(), size_max).gcount()));
-  auto text = saved_text(bytes);
-  if (!text) return refused("cannot read a password from " + file.string() + ": " + text.error().text);
-  text->erase(std::min(text->find_first_of("\r\n"), text->size()));
-  if (!text->empty()) return text;
-  return refused("cannot read a password from the first line of " + file.string());
-}
 
 // These are the two ways in which an etcd with authentication rejects a node that is set up without it.
 error with_login_advice(const web_answer& answer) {
@@ -101,10 +87,12 @@ private:
   }
 
   result<void> log_in(const stop_signal& stop) {
-    const auto password = etcd_password_in(files_.password_file);
+    // The file is read for each login, so that the password can be changed while the node runs.
+    const auto password = read_secret_file(files_.password_file);
     if (!password) return password.error();
     token_.clear();
-    const auto answer = call("/v3/auth/authenticate", {{"name", where_.user}, {"password", *password}}, stop);
+    const auto answer =
+        call("/v3/auth/authenticate", {{"name", where_.user}, {"password", password->reveal()}}, stop);
     if (!answer) {
       // etcd lets everybody in until `etcdctl auth enable`, and refuses a login until then.
       if (answer.error().detail == error_detail::login_disabled) return {};
@@ -198,7 +186,7 @@ result<std::unique_ptr<source>> make_source(const etcd_prefix& where, own_entry 
         "a user, as in etcd:https://USER@HOST/PREFIX, and --cluster-discovery-password-file must be used "
         "together: set both");
   if (!where.user.empty()) {
-    if (const auto password = etcd_password_in(settings.password_file); !password) return password.error();
+    if (const auto password = read_secret_file(settings.password_file); !password) return password.error();
   }
   return std::unique_ptr<source>{std::make_unique<etcd_keys>(where, std::move(self), settings)};
 }

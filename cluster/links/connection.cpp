@@ -29,12 +29,13 @@ std::string_view as_text(std::span<const std::byte> octets) {
 }  // namespace
 
 connection::connection(connection_context& context, tcp::socket socket,
-                       std::optional<std::size_t> lane_wanted, outcome_handler on_outcome)
+                       std::optional<std::size_t> lane_wanted, outcome_handler on_outcome,
+                       std::size_t key_index)
     : context_{context},
       socket_{std::move(socket)},
       lane_wanted_{lane_wanted},
       on_outcome_{std::move(on_outcome)},
-      tls_{context.proof, lane_wanted.has_value()} {}
+      tls_{context.proof, lane_wanted.has_value(), key_index} {}
 
 template <class Work>
 void connection::guarded(direction during, Work&& work) {

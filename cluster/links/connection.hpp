@@ -65,9 +65,9 @@ public:
   using outcome_handler = std::function<void(const result<store_id>&)>;
 
   // With `lane_wanted`, this is an outgoing connection that is still to be dialed. Without it, the socket was
-  // accepted.
+  // accepted. For `key_index`, see `tls_stream`.
   connection(connection_context& context, tcp::socket socket, std::optional<std::size_t> lane_wanted,
-             outcome_handler on_outcome);
+             outcome_handler on_outcome, std::size_t key_index = 0);
 
   void dial(const tcp::endpoint& to);
   void begin();

@@ -1,64 +1,66 @@
 #include "cluster/links/credentials.hpp"
 
 #include "base/pem_file.hpp"
-#include "base/saved_text.hpp"
+#include "base/secret_file.hpp"
+#include "cluster/links/probe.hpp"
 #include "cluster/links/tls_stream.hpp"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <ctime>
-#include <fstream>
 
 namespace posthorn::cluster::linking {
 namespace {
 
-constexpr std::size_t secret_size_min = 16, secret_size_max = 65536;
-
-result<std::string> read_secret(const std::filesystem::path& file, const logger& log) {
-  const auto named = "the cluster's secret file " + file.string();
-  const std::string advice =
-      "; create one with `(umask 077; openssl rand -hex 32 > FILE)`, and copy it to all nodes";
-  std::string secret(secret_size_max + 1, '\0');
-  std::ifstream in{file, std::ios::binary};
-  in.read(secret.data(), static_cast<std::streamsize>(secret.size()));
-  if (const int why = errno; !in.is_open() || in.bad()) {
-    return refused("cannot read " + named + ": " + std::generic_category().message(why) +
-                   (why == EACCES ? "; give it to the user that runs the node" : advice));
-  }
-  secret.resize(static_cast<std::size_t>(in.gcount()));
-  if (secret.size() > secret_size_max) return refused(named + " is larger than 64 KiB" + advice);
-  // Octets that are no text count as they are.
-  if (auto text = saved_text(secret)) {
-    secret = std::move(*text);
-    std::erase(secret, '\r');
-  }
-  constexpr std::string_view space = " \t\r\n\v\f";
-  secret.erase(secret.find_last_not_of(space) + 1);
-  secret.erase(0, secret.find_first_not_of(space));
-  if (secret.empty()) return refused(named + " is empty" + advice);
-  if (secret.size() < secret_size_min) log(severity::warning, named + " is too short to be secure" + advice);
-  using std::filesystem::perms;
-  std::error_code failure;
-  const auto allowed = std::filesystem::status(file, failure).permissions();
-  if (!failure && (allowed & perms::others_read) != perms::none)
-    log(severity::warning, "every user of this machine can read " + named + ": use `chmod 600` on it");
-  return secret;
-}
+constexpr std::size_t secret_size_min = 16;
 
 // Whoever has seen a handshake can try secrets against it. The rounds make each try cost some milliseconds.
-result<credentials::key> derive_key(const std::string& secret) {
+result<void> add_shared_key(credentials& to, const secret& shared) {
   constexpr std::string_view salt = "posthorn cluster links 1";
   constexpr int rounds = 20000;
-  credentials::key out{};
-  if (PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()),
+  auto& [bytes, name] = to.shared_keys.emplace_back();
+  if (PKCS5_PBKDF2_HMAC(shared.reveal().data(), static_cast<int>(shared.reveal().size()),
                         reinterpret_cast<const unsigned char*>(salt.data()), static_cast<int>(salt.size()),
-                        rounds, EVP_sha256(), static_cast<int>(out.size()), out.data()) != 1) {
+                        rounds, EVP_sha256(), static_cast<int>(bytes.size()), bytes.data()) != 1 ||
+      EVP_Digest(bytes.data(), bytes.size(), name.data(), nullptr, EVP_sha256(), nullptr) != 1) {
     return refused("no key can be derived from the cluster's secret: " + openssl_reason());
   }
-  return out;
+  return {};
+}
+
+// The previous secret may be short, so that a cluster can replace a weak one node by node.
+result<void> use_secrets(credentials& to, const cluster_settings& settings, const logger& log) {
+  const std::string recipe = "`(umask 077; openssl rand -hex 32 > FILE)`";
+  const auto current = read_secret_file(settings.secret_file, secret_form::key);
+  if (!current)
+    return refused("--cluster-secret-file: " + current.error().text +
+                   "; the user of each node must be able to read a copy of one file, made with " + recipe);
+  if (current->reveal().size() < secret_size_min)
+    return refused(
+        "--cluster-secret-file: the secret in " + settings.secret_file.string() +
+        " is shorter than 16 bytes: create one with " + recipe +
+        ", and keep the old one in --cluster-previous-secret-file until all nodes have the new one");
+  if (const auto added = add_shared_key(to, *current); !added) return added.error();
+  if (settings.previous_secret_file.empty()) return {};
+  const auto previous = read_secret_file(settings.previous_secret_file, secret_form::key);
+  if (!previous) return with_context("--cluster-previous-secret-file: ", previous.error());
+  log(severity::warning,
+      "the previous secret still admits nodes: remove --cluster-previous-secret-file when all nodes have the "
+      "new one");
+  return add_shared_key(to, *previous);
+}
+
+// The CA may also sign for clients and other servers, so its signature alone does not make a node.
+result<void> use_certificate_names(credentials& to, const cluster_settings& settings) {
+  to.certificate_names = certificate_names_of(settings);
+  if (to.names_a_node(SSL_CTX_get0_certificate(to.context.get()))) return {};
+  std::string names;
+  for (const auto& one : to.certificate_names) names += (names.empty() ? "" : ", ") + one;
+  return refused(settings.certificate.string() + " contains none of the names that admit a node (" +
+                 (names.empty() ? "none is set" : names) +
+                 "): on all nodes, list the names of all nodes' certificates in --cluster-certificate-names");
 }
 
 result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings) {
@@ -142,22 +144,33 @@ result<credentials> credentials::load(const cluster_settings& settings, const lo
                     "or --cluster-certificate, --cluster-key and --cluster-ca"} +
         (has_certificate ? ", but not both" : ""));
   }
+  if (has_certificate && !settings.previous_secret_file.empty())
+    return refused("--cluster-previous-secret-file needs --cluster-secret-file");
   ERR_clear_error();
   credentials out{tls_stream::make_context(has_certificate)};
   if (out.context == nullptr) return refused("this machine's OpenSSL offers no TLS 1.3: " + openssl_reason());
   if (has_certificate) {
     if (const auto used = use_certificates(out.context.get(), settings); !used) return used.error();
+    if (const auto used = use_certificate_names(out, settings); !used) return used.error();
     out.expires_at = expiry_of_chain(out.context.get());
     out.distrust = distrust_of(out.context.get(), settings);
     if (!out.distrust.empty()) log(severity::warning, out.distrust);
     return out;
   }
-  const auto secret = read_secret(settings.secret_file, log);
-  if (!secret) return secret.error();
-  const auto derived = derive_key(*secret);
-  if (!derived) return derived.error();
-  out.shared_key = *derived;
+  if (const auto used = use_secrets(out, settings, log); !used) return used.error();
   return out;
+}
+
+// A wildcard in the certificate matches no host, because a company's web servers often share such a certificate.
+bool credentials::names_a_node(X509* certificate) const noexcept {
+  return std::ranges::any_of(certificate_names, [certificate](const std::string& name) {
+    // For OpenSSL, ".DOMAIN" stands for the hosts in that domain.
+    const char* const host = name.c_str() + (name.starts_with("*.") ? 1 : 0);
+    return X509_check_ip_asc(certificate, host, 0) == 1 ||
+           X509_check_host(certificate, host, 0,
+                           X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_SINGLE_LABEL_SUBDOMAINS,
+                           nullptr) == 1;
+  });
 }
 
 }  // namespace posthorn::cluster::linking

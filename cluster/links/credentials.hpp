@@ -12,19 +12,27 @@
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
+#include <vector>
 
 namespace posthorn::cluster::linking {
 
 struct credentials {
-  using key = std::array<unsigned char, 32>;
+  struct key {
+    std::array<unsigned char, 32> bytes{};
+    std::array<unsigned char, 32> name{};  // a hash, by which the side that dials says which key it uses
+  };
 
   // Reads the files. A `refused` error names the invalid setting.
   static result<credentials> load(const cluster_settings& settings, const logger& log);
 
+  // Returns true if the certificate contains one of `certificate_names`.
+  [[nodiscard]] bool names_a_node(X509* certificate) const noexcept;
+
   std::shared_ptr<SSL_CTX> context;
-  std::optional<key> shared_key{};  // is empty where certificates are used
+  // The key of the secret, then that of the previous secret if there is one. Empty where certificates are used.
+  std::vector<key> shared_keys{};
+  std::vector<std::string> certificate_names{};
   // The earliest expiry of the node's certificate and its issuers, in milliseconds since 1970. 0 with a
   // shared secret.
   std::int64_t expires_at = 0;

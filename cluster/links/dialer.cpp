@@ -25,6 +25,8 @@ struct dialer::target {
   result<host_and_port> parsed;
   std::vector<tcp::endpoint> endpoints;
   std::size_t endpoint_index = 0;
+  std::size_t key_index =
+      0;  // advances when the node refuses a connection, because it may have the other secret
   std::optional<error> round_failure;  // is reported when all endpoints have failed
   attempts lookups;
   std::array<attempts, lane_count> lanes{};
@@ -101,10 +103,15 @@ void dialer::dial(const target_ptr& at, std::size_t lane_index) {
   auto& tried = at->lanes.at(lane_index);
   // Connections that end as soon as they are made do not keep the thread busy.
   tried.not_before = time_since_boot() + dial_pause_min;
-  const auto told = [this, weak = std::weak_ptr{at}, lane_index](const result<store_id>& outcome) {
-    if (const auto still = weak.lock()) on_outcome(still, lane_index, outcome);
+  const auto told = [this, weak = std::weak_ptr{at}, lane_index,
+                     key_index = at->key_index](const result<store_id>& outcome) {
+    const auto still = weak.lock();
+    if (still == nullptr) return;
+    if (!outcome && outcome.error().code == errc::refused) still->key_index = key_index + 1;
+    on_outcome(still, lane_index, outcome);
   };
-  handshakes_.push_back(std::make_shared<connection>(context_, tcp::socket{loop_.io()}, lane_index, told));
+  handshakes_.push_back(
+      std::make_shared<connection>(context_, tcp::socket{loop_.io()}, lane_index, told, at->key_index));
   handshakes_.back()->dial(at->endpoints[at->endpoint_index % at->endpoints.size()]);
   tried.is_under_way = true;
 }

@@ -12,12 +12,13 @@ constexpr std::chrono::seconds probe_time_max{3};
 
 class prober final : public connection_owner {
 public:
-  result<node_identity> ask(const credentials& proof, const tcp::endpoint& at) {
+  result<node_identity> ask(const credentials& proof, const tcp::endpoint& at, std::size_t key_index) {
     connection_context context{proof, *this};
     boost::asio::io_context io{1};
     result<store_id> outcome = error{errc::unreachable, "it does not respond"};
     const auto line = std::make_shared<connection>(
-        context, tcp::socket{io}, small_lane, [&outcome](const result<store_id>& told) { outcome = told; });
+        context, tcp::socket{io}, small_lane, [&outcome](const result<store_id>& told) { outcome = told; },
+        key_index);
     line->dial(at);
     io.run_for(probe_time_max);
     if (!outcome) return outcome.error();
@@ -44,6 +45,15 @@ result<credentials> load_quietly(const cluster_settings& settings) {
 }  // namespace
 }  // namespace linking
 
+std::vector<std::string> certificate_names_of(const cluster_settings& settings) {
+  if (!settings.certificate_names.empty()) return settings.certificate_names;
+  std::vector<std::string> hosts;
+  for (const auto& address : settings.nodes) {
+    if (const auto parsed = linking::parse_address(address)) hosts.push_back(parsed->host);
+  }
+  return hosts;
+}
+
 result<void> check_credentials(const cluster_settings& settings) {
   if (const auto proof = linking::load_quietly(settings); !proof) return proof.error();
   return {};
@@ -57,7 +67,9 @@ result<node_identity> probe(const cluster_settings& settings, const std::string&
   const auto endpoints = linking::resolve(*parsed);
   if (!endpoints) return endpoints.error();
   for (auto at = endpoints->begin();;) {
-    auto found = linking::prober{}.ask(*proof, *at);
+    auto found = linking::prober{}.ask(*proof, *at, 0);
+    if (!found && found.error().code == errc::refused && proof->shared_keys.size() > 1)
+      found = linking::prober{}.ask(*proof, *at, 1);
     if (found || found.error().code == errc::refused || ++at == endpoints->end()) return found;
   }
 }

@@ -8,6 +8,9 @@
 
 namespace posthorn::cluster {
 
+// Returns `certificate_names`, or else the hosts of `nodes`.
+[[nodiscard]] std::vector<std::string> certificate_names_of(const cluster_settings& settings);
+
 // Validates the secret file or the certificates.
 [[nodiscard]] result<void> check_credentials(const cluster_settings& settings);
 

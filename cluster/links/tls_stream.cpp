@@ -1,6 +1,7 @@
 #include "cluster/links/tls_stream.hpp"
 
 #include <openssl/err.h>
+#include <openssl/x509.h>
 
 #include <algorithm>
 #include <cstring>
@@ -11,7 +12,6 @@ namespace {
 
 // The side that dials names one of these by ALPN, so that the other can tell a stranger from a node with other settings.
 constexpr std::string_view by_secret = "\x0Fposthorn-secret", by_certificate = "\x14posthorn-certificate";
-constexpr std::string_view key_name = "posthorn";
 // AES-GCM is safe for some millions of records under one key, and a link may last for years.
 constexpr std::uint64_t records_for_each_key = 1U << 16U;
 
@@ -66,8 +66,11 @@ struct tls_stream::hooks {
     return made;
   }
 
-  static int find_key(SSL* ssl, const unsigned char*, std::size_t, SSL_SESSION** out) noexcept {
-    const auto& key = *of(ssl).proof_.shared_key;
+  // Release 0.5.0 does not name its key. During a rotation, such a node is taken to have the previous one.
+  static int find_key(SSL* ssl, const unsigned char* name, std::size_t size, SSL_SESSION** out) noexcept {
+    const auto& keys = of(ssl).proof_.shared_keys;
+    const bool is_current = std::ranges::equal(keys.front().name, std::span{name, size});
+    const auto& key = (is_current ? keys.front() : keys.back()).bytes;
     const auto* aes_128_gcm = SSL_CIPHER_find(ssl, unsigned_octets("\x13\x01"));
     auto* made = SSL_SESSION_new();
     if (made == nullptr || SSL_SESSION_set1_master_key(made, key.data(), key.size()) != 1 ||
@@ -82,9 +85,24 @@ struct tls_stream::hooks {
 
   static int use_key(SSL* ssl, const EVP_MD*, const unsigned char** name, std::size_t* size,
                      SSL_SESSION** out) noexcept {
-    *name = unsigned_octets(key_name);
-    *size = key_name.size();
+    const auto& self = of(ssl);
+    const auto& key = self.proof_.shared_keys[self.key_index_ % self.proof_.shared_keys.size()];
+    *name = key.name.data();
+    *size = key.name.size();
     return find_key(ssl, *name, *size, out);
+  }
+
+  static int verify_certificate(X509_STORE_CTX* check, void*) noexcept {
+    if (X509_verify_cert(check) != 1) return 0;
+    auto& self =
+        of(static_cast<SSL*>(X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx())));
+    auto* const certificate = X509_STORE_CTX_get0_cert(check);
+    if (self.proof_.names_a_node(certificate)) return 1;
+    std::array<char, 256> subject{};
+    X509_NAME_oneline(X509_get_subject_name(certificate), subject.data(), static_cast<int>(subject.size()));
+    self.rejected_subject_ = subject.data();
+    X509_STORE_CTX_set_error(check, X509_V_ERR_HOSTNAME_MISMATCH);
+    return 0;
   }
 
   static int on_client_hello(SSL* ssl, int* alert, void*) noexcept {
@@ -94,7 +112,7 @@ struct tls_stream::hooks {
     if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_application_layer_protocol_negotiation, &list, &size) == 1)
       named = {reinterpret_cast<const char*>(list), size};
     auto& self = of(ssl);
-    if (named.ends_with(self.proof_.shared_key ? by_secret : by_certificate)) return SSL_CLIENT_HELLO_SUCCESS;
+    if (named.ends_with(self.uses_secret_ ? by_secret : by_certificate)) return SSL_CLIENT_HELLO_SUCCESS;
     const bool is_node = named.ends_with(by_secret) || named.ends_with(by_certificate);
     *alert = self.alert_ = is_node ? SSL_AD_INSUFFICIENT_SECURITY : SSL_AD_NO_APPLICATION_PROTOCOL;
     return SSL_CLIENT_HELLO_ERROR;
@@ -116,6 +134,7 @@ std::shared_ptr<SSL_CTX> tls_stream::make_context(bool uses_certificates) {
   SSL_CTX_set_client_hello_cb(context, hooks::on_client_hello, nullptr);
   // With a secret no authority is trusted, so whoever shows a certificate in its place is refused.
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  SSL_CTX_set_cert_verify_callback(context, hooks::verify_certificate, nullptr);
   if (!uses_certificates) {
     SSL_CTX_set_psk_use_session_callback(context, hooks::use_key);
     SSL_CTX_set_psk_find_session_callback(context, hooks::find_key);
@@ -124,8 +143,8 @@ std::shared_ptr<SSL_CTX> tls_stream::make_context(bool uses_certificates) {
   return made;
 }
 
-tls_stream::tls_stream(const credentials& proof, bool is_dialing)
-    : proof_{proof}, ssl_{SSL_new(proof.context.get()), SSL_free} {
+tls_stream::tls_stream(const credentials& proof, bool is_dialing, std::size_t key_index)
+    : proof_{proof}, key_index_{key_index}, ssl_{SSL_new(proof.context.get()), SSL_free} {
   auto* bio = ssl_ != nullptr ? BIO_new(hooks::method()) : nullptr;
   if (bio == nullptr) throw std::bad_alloc{};
   BIO_set_data(bio, this);
@@ -136,7 +155,7 @@ tls_stream::tls_stream(const credentials& proof, bool is_dialing)
   } else {
     SSL_set_accept_state(ssl_.get());
     // This side has no certificate then, and cannot complete a handshake without the key.
-    if (proof.shared_key) SSL_set_verify(ssl_.get(), SSL_VERIFY_NONE, nullptr);
+    if (uses_secret_) SSL_set_verify(ssl_.get(), SSL_VERIFY_NONE, nullptr);
   }
 }
 
@@ -151,7 +170,7 @@ result<std::size_t> tls_stream::decrypt(std::span<std::byte> plain) {
   std::size_t size = 0;
   int outcome = is_secure_ ? 1 : SSL_do_handshake(ssl_.get());
   if (outcome == 1) {
-    if (!is_secure_ && proof_.shared_key && SSL_session_reused(ssl_.get()) != 1) return failure();
+    if (!is_secure_ && uses_secret_ && SSL_session_reused(ssl_.get()) != 1) return failure();
     is_secure_ = true;
     outcome = SSL_read_ex(ssl_.get(), plain.data(), plain.size(), &size);
   }
@@ -182,8 +201,13 @@ error tls_stream::failure() {
       return refused("it has a different secret: copy the same --cluster-secret-file to all nodes");
   } else {
     const std::string advice =
-        "): each node needs a valid one for both server and client use, signed by the --cluster-ca of all";
-    if (const auto verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK)
+        "): each node needs a valid one for both server and client use, signed by the --cluster-ca of all, "
+        "with a name from their --cluster-certificate-names";
+    const auto verdict = SSL_get_verify_result(ssl_.get());
+    if (verdict == X509_V_ERR_HOSTNAME_MISMATCH)
+      return refused("its certificate " + rejected_subject_ +
+                     " has no node's name: if it is a node, add its name to --cluster-certificate-names");
+    if (verdict != X509_V_OK)
       return refused(std::string{"its certificate is not trusted ("} +
                      X509_verify_cert_error_string(verdict) + advice);
     if ((alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_UNKNOWN_CA) || alert == SSL_AD_DECRYPT_ERROR)

@@ -21,8 +21,9 @@ public:
   // Returns null if OpenSSL fails.
   static std::shared_ptr<SSL_CTX> make_context(bool uses_certificates);
 
-  // The credentials outlive the stream. The side that dials begins with a `read`.
-  tls_stream(const credentials& proof, bool is_dialing);
+  // The credentials outlive the stream. The side that dials begins with a `read`, and uses the shared key with
+  // this index, modulo the number of keys.
+  tls_stream(const credentials& proof, bool is_dialing, std::size_t key_index = 0);
   tls_stream(const tls_stream&) = delete;
   tls_stream& operator=(const tls_stream&) = delete;
 
@@ -42,11 +43,13 @@ private:
   error failure();
 
   const credentials& proof_;  // is read only during the handshake, since a reload replaces it
-  const bool uses_secret_ = proof_.shared_key.has_value();
+  const bool uses_secret_ = !proof_.shared_keys.empty();
+  const std::size_t key_index_;
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
   std::span<const std::byte> input_;
   std::string output_;
-  int alert_ = 0;  // the TLS alert with which this side rejected the other's first message
+  int alert_ = 0;                 // the TLS alert with which this side rejected the other's first message
+  std::string rejected_subject_;  // of a certificate that has no node's name
   std::uint64_t record_count_ = 0;
   bool is_secure_ = false;
 };

@@ -69,13 +69,15 @@ void tunnels::open(store_id target, std::size_t lane_index, std::size_t attempt)
   // Later attempts go by store ids, whose order does not vary.
   const auto relay = attempt == 0 ? std::min_element(relays.begin(), relays.end())->second
                                   : relays[attempt % relays.size()].second;
-  begin({{self_, target, ++last_id_, lane_index}, relay, true});
+  // During a rotation of the secret, each round of the relays tries the other one.
+  begin({{self_, target, ++last_id_, lane_index}, relay, true}, attempt / relays.size());
 }
 
-void tunnels::begin(const tunnel& made) {
+void tunnels::begin(const tunnel& made, std::size_t key_index) {
   const tunnel_key key{made.out.target, made.out.id};
   const auto lane_wanted = made.is_ours ? std::optional{made.out.lane_index} : std::nullopt;
-  const auto inner = std::make_shared<connection>(context_, tcp::socket{loop_.io()}, lane_wanted, nullptr);
+  const auto inner =
+      std::make_shared<connection>(context_, tcp::socket{loop_.io()}, lane_wanted, nullptr, key_index);
   open_.emplace(key, made).first->second.inner = inner;
   inner->begin_in_tunnel([this, key](std::string_view data) {
     auto& through = open_.at(key);

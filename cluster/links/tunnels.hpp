@@ -52,7 +52,7 @@ private:
   [[nodiscard]] peer* neighbour(store_id store, std::size_t lane_index);
   [[nodiscard]] bool lacks_connection(store_id target, std::size_t lane_index);
   void open(store_id target, std::size_t lane_index, std::size_t attempt);
-  void begin(const tunnel& made);
+  void begin(const tunnel& made, std::size_t key_index = 0);
   void receive(const route& back, store_id relay, wire::TunnelFrame::Reader root);
   void send(tunnel& through, std::string_view data);
   void send_close(const route& to, store_id relay);

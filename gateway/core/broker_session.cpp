@@ -69,7 +69,7 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
       user_ = server.settings.anonymous_login_user;
       if (user_.empty()) return decide({broker::login::refused});
       if (!is_local) return decide({broker::login::loopback_only});
-      request.password = server.settings.anonymous_login_pass;
+      request.password = server.settings.anonymous_login_pass.reveal();
       break;
     case login_by::password: break;
   }

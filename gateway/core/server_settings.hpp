@@ -3,6 +3,7 @@
 // Threads   plain values.
 #pragma once
 
+#include "base/secret.hpp"
 #include "gateway/core/listeners.hpp"
 #include "net/network.hpp"
 #include "net/tls.hpp"
@@ -44,7 +45,8 @@ struct server_settings {
   https_handler on_token_http{};  // It also gets the clients without TLS.
   std::string closed_because{};   // Unless it is empty, every client is refused with this text.
   // Clients on this machine that give no credentials log in with these. An empty user forbids that.
-  std::string anonymous_login_user = "guest", anonymous_login_pass = "guest";
+  std::string anonymous_login_user = "guest";
+  secret anonymous_login_pass{std::string{"guest"}};
 };
 
 }  // namespace posthorn::gateway

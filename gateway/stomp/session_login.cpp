@@ -57,7 +57,7 @@ gateway::login_request session::default_login() const {
   if (const auto* basic = client_.http_credentials(); basic != nullptr && config_.ws_use_http_auth)
     return {login_by::password, basic->user, basic->password};
   if (!config_.default_user.empty() && client_.is_from_loopback())
-    return {login_by::password, config_.default_user, config_.default_pass};
+    return {login_by::password, config_.default_user, std::string{config_.default_pass.reveal()}};
   return {login_by::anonymous};
 }
 

@@ -1,6 +1,8 @@
 // The settings of the STOMP gateway. Listeners are configured elsewhere.
 #pragma once
 
+#include "base/secret.hpp"
+
 #include <cstdint>
 #include <string>
 
@@ -14,7 +16,7 @@ struct settings {
   std::string default_vhost = "/";
   // The login of a client that sends none, accepted from loopback only. If empty, the anonymous user applies.
   std::string default_user;
-  std::string default_pass;
+  secret default_pass;
   std::string default_topic_exchange = "amq.topic";
   bool implicit_connect = false;  // a client may begin with another frame than CONNECT
   bool default_nack_requeue = true;

@@ -73,8 +73,8 @@ private:
     if (settings_.client_secret.empty()) {
       post.body += "&client_id=" + id;
     } else {
-      post.headers.emplace_back("Authorization",
-                                http::basic_authorization({id, percent_encode(settings_.client_secret)}));
+      post.headers.emplace_back(
+          "Authorization", http::basic_authorization({id, percent_encode(settings_.client_secret.reveal())}));
     }
     const auto response = provider_.send(*url, std::move(post));
     if (!response) return unavailable(response.error());

@@ -1,9 +1,10 @@
 #include "node/config/added_settings.hpp"
 
 #include "base/quantity.hpp"
+#include "base/secret_file.hpp"
 #include "base/typed_text.hpp"
+#include "base/url.hpp"
 #include "node/config/login_setting.hpp"
-#include "node/config/password_text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -96,9 +97,9 @@ result<void> read_added_secret(added_setting& hidden, const added_setting& file)
   if (path.empty() || (!text.empty() && hidden.from.kind > file.from.kind)) return {};
   if (!text.empty() && hidden.from.kind == file.from.kind)
     return refused(hidden.name() + " and " + file.name() + " are both set: remove one");
-  auto read = password_in_file(path);
+  const auto read = read_secret_file(path);
   if (!read) return with_context(file.name() + ": ", read.error());
-  text = std::move(*read);
+  text = read->reveal();
   hidden.from = {file.from.kind, file.name()};
   return {};
 }
@@ -191,7 +192,7 @@ std::vector<std::string> changed_added_settings(const settings& before, const se
 
 std::string shown_value(const added_setting& row) {
   expects(!row.is_secret, "a secret is never shown");
-  return std::visit(added_value_writer{}, row.value);
+  return without_url_passwords(std::visit(added_value_writer{}, row.value));
 }
 
 }  // namespace posthorn

@@ -1,17 +1,17 @@
 #include "node/config/auth_config.hpp"
 
+#include "base/secret_file.hpp"
 #include "broker/auth/ldap_backend.hpp"
 #include "broker/auth/oauth_backend.hpp"
 #include "node/config/login_setting.hpp"
-#include "node/config/password_text.hpp"
 
 namespace posthorn {
 namespace {
 
-result<std::string> secret_setting(const std::string& name, const std::optional<hidden_text>& text,
-                                   const std::optional<std::filesystem::path>& file) {
-  if (!file) return text.value_or(hidden_text{}).text;
-  auto content = password_in_file(*file);
+result<secret> secret_setting(const std::string& name, const std::optional<secret>& text,
+                              const std::optional<std::filesystem::path>& file) {
+  if (!file) return text.value_or(secret{});
+  auto content = read_secret_file(*file);
   if (!content) return refused(name + "_file: " + content.error().text);
   return content;
 }
@@ -33,7 +33,7 @@ oauth_settings oauth_settings_of(const settings& chosen) {
           .jwks_refresh_interval = chosen.oauth2_jwks_refresh_interval};
 }
 
-ldap_settings ldap_settings_of(const settings& chosen, std::string password) {
+ldap_settings ldap_settings_of(const settings& chosen, secret password) {
   return {.servers = chosen.ldap_servers,
           .starttls = chosen.ldap_starttls,
           .ca_file = chosen.ldap_ca_file.value_or("").string(),

@@ -1,6 +1,7 @@
 #include "node/config/daemon_options.hpp"
 
 #include "base/typed_text.hpp"
+#include "base/url.hpp"
 #include "node/config/added_settings.hpp"
 
 #include <CLI/CLI.hpp>
@@ -69,8 +70,12 @@ result<void> parse_daemon_arguments(CLI::App& app, const std::vector<std::string
   } catch (const CLI::ParseError& failure) {
     std::string text = failure.what();
     std::replace(text.begin(), text.end(), '\n', ' ');
+    // The parser would also list the value of an unknown option, which may be a password.
+    if (const auto rest = app.remaining();
+        failure.get_exit_code() == static_cast<int>(CLI::ExitCodes::ExtrasError) && !rest.empty())
+      text = "unexpected argument " + rest.front().substr(0, rest.front().find('='));
     const auto slip = slip_of_copying(arguments);
-    return refused(text + "; `" + program.name + " --help-all` lists all options" +
+    return refused(without_url_passwords(text) + "; `" + program.name + " --help-all` lists all options" +
                    (slip.empty() ? "" : "; " + slip));
   }
   return {};
@@ -175,6 +180,8 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.discovery_certificate",
                                                                 "cluster.discovery_key",
                                                                 "cluster.discovery_password_file",
+                                                                "cluster.previous_secret_file",
+                                                                "cluster.certificate_names",
                                                                 "threads.io",
                                                                 "threads.actors",
                                                                 "threads.links",

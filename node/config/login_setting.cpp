@@ -1,10 +1,11 @@
 #include "node/config/login_setting.hpp"
 
+#include "base/password_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/typed_text.hpp"
-#include "node/config/password_text.hpp"
 #include "node/config/settings_file.hpp"
 
+#include <algorithm>
 #include <array>
 #include <sstream>
 
@@ -33,6 +34,7 @@ found_value with_toml_parsed(const found_value& found) {
 // An empty list of groups is rejected, because it would apply the grant to every user.
 bool read_groups(const found_value& found, string_list_setting& out) {
   if (found.text() == nullptr) return read_value(found, out) && !out.empty();
+  if (*found.text() == "*") return true;
   return read_value(found, out.emplace_back()) && !out.back().empty();
 }
 
@@ -41,7 +43,8 @@ result<void> set_grant_key(ldap_grant& out, const found_value& field) {
     if (is_valid) return {};
     return refused(field.key + " = " + field.shown + ": expected " + expected);
   };
-  if (field.key == "group") return check(read_groups(field, out.groups), "a DN, or a list of DNs");
+  if (field.key == "group")
+    return check(read_groups(field, out.groups), R"(a DN, a list of DNs, or "*" for every user)");
   if (field.key == "tags") return check(read_value(field, out.tags), R"(a list, such as ["monitoring"])");
   for (const auto& [name, member] : ldap_grant_strings) {
     if (field.key == name) return check(read_value(field, out.*member), "a string");
@@ -109,6 +112,10 @@ result<std::vector<ldap_grant>> read_ldap_grants(const found_value& found) {
       if (const auto set = set_grant_key(all.back(), field); !set)
         return refused("table " + std::to_string(all.size()) + ": " + set.error().text);
     }
+    if (std::ranges::count(table.children, "group", &found_value::key) == 0)
+      return refused(
+          "table " + std::to_string(all.size()) +
+          R"(: group is missing: name a group's DN, or write group = "*" for every user of the directory)");
   }
   return all;
 }
@@ -130,15 +137,14 @@ std::string as_toml(const std::vector<ldap_grant>& grants) {
   const ldap_grant usual;
   std::string out;
   for (const auto& one : grants) {
-    std::string fields;
-    if (!one.groups.empty())
-      fields +=
-          ", group = " + (one.groups.size() == 1 ? toml_string(one.groups.front()) : as_toml(one.groups));
+    std::string fields =
+        " group = " + (one.groups.size() > 1 ? as_toml(one.groups)
+                                             : toml_string(one.groups.empty() ? "*" : one.groups.front()));
     if (!one.tags.empty()) fields += ", tags = " + as_toml(one.tags);
     for (const auto& [name, member] : ldap_grant_strings) {
       if (one.*member != usual.*member) fields += ", " + std::string{name} + " = " + toml_string(one.*member);
     }
-    out += "  {" + fields.erase(0, 1) + " },\n";
+    out += "  {" + fields + " },\n";
   }
   return out.empty() ? "[]" : "[\n" + out + ']';
 }

@@ -81,7 +81,7 @@ void write_audit(node_log& log, const http::audit_entry& entry) {
 key_sources key_sources_of(const settings& chosen) {
   key_sources out;
   if (chosen.store_key_file) out.files.push_back(*chosen.store_key_file);
-  if (chosen.store_key_command) out.command = chosen.store_key_command->text;
+  if (chosen.store_key_command) out.command = chosen.store_key_command->reveal();
   return out;
 }
 
@@ -133,6 +133,8 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
                       .amqp_port = chosen.amqp_listen.port,
                       .password_file = chosen.cluster_discovery_password_file.value_or("")};
   wanted.secret_file = chosen.cluster_secret_file.value_or("");
+  wanted.previous_secret_file = chosen.cluster_previous_secret_file.value_or("");
+  wanted.certificate_names = chosen.cluster_certificate_names;
   wanted.certificate = chosen.cluster_certificate.value_or("");
   wanted.key = chosen.cluster_key.value_or("");
   wanted.ca = chosen.cluster_ca.value_or("");
@@ -173,7 +175,7 @@ amqp091::server_settings amqp_settings_of(const settings& chosen) {
   wanted.protocols = protocols_of(chosen);
   wanted.anonymous_login_user = chosen.access_anonymous_login_user.value_or(object_name{}).text;
   if (chosen.access_anonymous_login_pass)
-    wanted.anonymous_login_pass = chosen.access_anonymous_login_pass->text;
+    wanted.anonymous_login_pass = chosen.access_anonymous_login_pass->reveal();
   return wanted;
 }
 

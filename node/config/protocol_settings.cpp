@@ -55,7 +55,7 @@ stomp::settings stomp_settings_of(const settings& chosen) {
   if (chosen.stomp_dialect == dialect_name::activemq) out.dialect = stomp::dialect_kind::activemq;
   out.default_vhost = chosen.stomp_default_vhost.text;
   if (chosen.stomp_default_user) out.default_user = chosen.stomp_default_user->text;
-  if (chosen.stomp_default_pass) out.default_pass = chosen.stomp_default_pass->text;
+  if (chosen.stomp_default_pass) out.default_pass = *chosen.stomp_default_pass;
   out.default_topic_exchange = chosen.stomp_default_topic_exchange.text;
   out.default_nack_requeue = chosen.stomp_default_nack_requeue;
   out.implicit_connect = chosen.stomp_implicit_connect;

@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "base/saved_text.hpp"
 #include "base/typed_text.hpp"
+#include "base/url.hpp"
 #include "node/config/rabbitmq_formation.hpp"
 #include "node/config/rabbitmq_logins.hpp"
 #include "node/config/settings.hpp"
@@ -335,6 +336,13 @@ std::vector<config_line> lines_of(std::string_view text) {
   return out;
 }
 
+// The '=' that ends the key may belong to a password, as in `default_pass: c2VjcmV0==`. A scope alias may be a URL.
+bool is_malformed(const config_line& line, bool is_known) {
+  return line.is_broken || line.key.find_first_of(" \t") != std::string::npos ||
+         (line.key.find(':') != std::string::npos && !line.key.starts_with("auth_oauth2.")) ||
+         (!is_known && (line.value.empty() || line.value == "="));
+}
+
 // Replaces each $(NAME). The error does not quote the name, which may be a part of a password.
 result<std::string> with_variables_expanded(std::string value, const variable_lookup& variable) {
   for (auto at = value.find("$("); at != std::string::npos; at = value.find("$(", at)) {
@@ -399,8 +407,13 @@ public:
   explicit importer(imported_config& out) : out_{out} {}
 
   void take(config_line line, const variable_lookup& variable) {
-    if (line.is_broken) return leave(line, "expected KEY = VALUE");
     const auto* const r = row_of(line.key);
+    if (is_malformed(line, r != nullptr)) {
+      // All but the name of a known setting may be a password.
+      line.key = line.key.substr(0, line.key.find_first_of(" \t:"));
+      if (row_of(line.key) == nullptr) line.key = "(not shown)";
+      return leave(line, "expected KEY = VALUE");
+    }
     if (r == nullptr) return leave(line, "unknown setting");
     auto expanded = with_variables_expanded(line.value, variable);
     if (!expanded) return leave(line, expanded.error().text);
@@ -475,7 +488,7 @@ private:
   };
 
   void leave(const config_line& line, std::string why) {
-    out_.rest.push_back({line.number, line.key, std::move(why)});
+    out_.rest.push_back({line.number, line.key, without_url_passwords(std::move(why))});
   }
 
   // In the words of the setting itself, when it does not take the value.

@@ -54,7 +54,7 @@ std::string unknown_key(std::string_view name, const std::string& program_name) 
 }
 
 std::string bad_value(const setting& row, std::string_view name, const found_value& found) {
-  const bool is_hidden = std::holds_alternative<std::optional<hidden_text> settings::*>(row.member);
+  const bool is_hidden = std::holds_alternative<std::optional<secret> settings::*>(row.member);
   const bool is_long = found.shown.find('\n') != std::string::npos && !found.children.empty();
   return std::string{name} + (is_hidden || is_long ? std::string{} : " = " + found.shown) + ": " +
          rejection_of(row, found);

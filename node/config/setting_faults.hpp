@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "base/url.hpp"
 #include "node/config/setting_value.hpp"
 #include "node/config/settings.hpp"
 
@@ -19,7 +20,7 @@ class setting_faults {
 public:
   void add(std::string text) {
     if (!text_.empty()) text_ += '\n';
-    text_ += text;
+    text_ += without_url_passwords(std::move(text));
   }
   [[nodiscard]] bool any() const { return !text_.empty(); }
   [[nodiscard]] error as_error() && { return refused(std::move(text_)); }

@@ -1,10 +1,11 @@
 #include "node/config/setting_value.hpp"
 
+#include "base/password_text.hpp"
 #include "base/quantity.hpp"
 #include "base/typed_text.hpp"
+#include "base/url.hpp"
 #include "node/config/endpoint_setting.hpp"
 #include "node/config/login_setting.hpp"
-#include "node/config/password_text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -142,9 +143,9 @@ bool read(const setting&, const found_value& found, object_name& out) {
   return true;
 }
 
-bool read(const setting&, const found_value& found, std::optional<hidden_text>& out) {
+bool read(const setting&, const found_value& found, std::optional<secret>& out) {
   if (found.text() == nullptr || password_fault(*found.text())) return false;
-  out = hidden_text{*found.text()};
+  out = secret{*found.text()};
   return true;
 }
 
@@ -546,7 +547,7 @@ std::string show(const std::optional<login_source>& value) {
 std::string show(definitions_time value) { return name_of(value, definitions_times); }
 std::string show(password_hashing value) { return name_of(value, password_hashings); }
 std::string show(const object_name& value) { return toml_string(value.text); }
-std::string show(const std::optional<hidden_text>& value) {
+std::string show(const std::optional<secret>& value) {
   return value ? toml_string("(not shown)") : toml_string("none");
 }
 std::string show(product_name value) { return name_of(value, product_names); }
@@ -574,7 +575,7 @@ constexpr bool is_free_text =
     std::is_same_v<Value, std::vector<ldap_grant>> || std::is_same_v<Value, string_map_setting> ||
     std::is_same_v<Value, std::filesystem::path> ||
     std::is_same_v<Value, std::optional<std::filesystem::path>> || std::is_same_v<Value, object_name> ||
-    std::is_same_v<Value, std::optional<object_name>> || std::is_same_v<Value, std::optional<hidden_text>>;
+    std::is_same_v<Value, std::optional<object_name>> || std::is_same_v<Value, std::optional<secret>>;
 
 }  // namespace
 
@@ -583,7 +584,7 @@ found_value value_from_text(std::string_view text) {
 }
 
 std::string shown_value(const setting& row, const settings& values) {
-  return std::visit([&](auto member) { return show(values.*member); }, row.member);
+  return without_url_passwords(std::visit([&](auto member) { return show(values.*member); }, row.member));
 }
 
 bool assign(const setting& row, const found_value& found, settings& values) {
@@ -697,7 +698,7 @@ std::string setting::expected() const {
           return names_of(password_hashings);
         } else if constexpr (std::is_same_v<type, object_name>) {
           return "a name of 1 to 255 bytes without control characters";
-        } else if constexpr (std::is_same_v<type, std::optional<hidden_text>>) {
+        } else if constexpr (std::is_same_v<type, std::optional<secret>>) {
           if (row.key == "key_command") return "one line";
           return "a non-empty password without control characters";
         } else if constexpr (std::is_same_v<type, log_level>) {

@@ -345,7 +345,7 @@ std::string print_config(const effective_settings& effective) {
       out += "\n[" + std::string{current_table} + "]\n";
     }
     const origin& from = effective.origins[i];
-    const auto* const hidden = std::get_if<std::optional<hidden_text> settings::*>(&row.member);
+    const auto* const hidden = std::get_if<std::optional<secret> settings::*>(&row.member);
     if (hidden != nullptr) {
       if (effective.values.*(*hidden)) out += printed_secret(row.key, from);
       continue;

@@ -11,6 +11,7 @@
 
 #include "base/program_setting.hpp"
 #include "base/result.hpp"
+#include "base/secret.hpp"
 #include "broker/auth/ldap_settings.hpp"
 #include "net/network.hpp"
 
@@ -158,13 +159,6 @@ using endpoint_settings = std::vector<endpoint_setting>;
 using string_list_setting = std::vector<std::string>;
 using string_map_setting = std::map<std::string, std::string>;
 
-// A password. It is in no error, and in nothing that is printed.
-struct hidden_text {
-  std::string text;
-
-  friend bool operator==(const hidden_text&, const hidden_text&) = default;
-};
-
 // Only while the node is new, or each time that it starts.
 enum class definitions_time : std::uint8_t { first_start, each_start };
 
@@ -248,7 +242,7 @@ struct settings {
   std::uint64_t http_call_connection_max = 0;
   std::optional<std::filesystem::path> http_dashboard_dir;
   std::optional<object_name> http_oauth_client_id;
-  std::optional<hidden_text> http_oauth_client_secret;
+  std::optional<secret> http_oauth_client_secret;
   std::optional<std::filesystem::path> http_oauth_client_secret_file;
   std::optional<std::string> http_oauth_scopes;
   std::optional<std::string> http_oauth_provider_url;
@@ -262,7 +256,7 @@ struct settings {
   std::optional<byte_size> store_disk_free_min;
   byte_size store_read_at_start_max;
   std::optional<std::filesystem::path> store_key_file;
-  std::optional<hidden_text> store_key_command;
+  std::optional<secret> store_key_command;
 
   byte_size memory_messages_max;
   byte_size memory_publishes_max;
@@ -270,7 +264,7 @@ struct settings {
   memory_limit memory_high_watermark;
 
   object_name access_default_user;
-  std::optional<hidden_text> access_default_password;
+  std::optional<secret> access_default_password;
   std::optional<std::filesystem::path> access_default_password_file;
   object_name access_default_vhost;
   std::optional<std::filesystem::path> access_definitions;
@@ -279,7 +273,7 @@ struct settings {
   bool access_scram = false;
   bool access_strict_sends = true;
   std::optional<object_name> access_anonymous_login_user;
-  std::optional<hidden_text> access_anonymous_login_pass;
+  std::optional<secret> access_anonymous_login_pass;
 
   string_list_setting auth_backends{"internal"};
 
@@ -307,7 +301,7 @@ struct settings {
   std::optional<std::string> ldap_user_base;
   std::optional<std::string> ldap_user_filter;
   std::optional<std::string> ldap_bind_dn;
-  std::optional<hidden_text> ldap_bind_password;
+  std::optional<secret> ldap_bind_password;
   std::optional<std::filesystem::path> ldap_bind_password_file;
   std::string ldap_member_attribute;
   std::optional<std::string> ldap_nested_group_base;
@@ -347,7 +341,7 @@ struct settings {
   dialect_name stomp_dialect{};
   object_name stomp_default_vhost;
   std::optional<object_name> stomp_default_user;
-  std::optional<hidden_text> stomp_default_pass;
+  std::optional<secret> stomp_default_pass;
   object_name stomp_default_topic_exchange;
   bool stomp_default_nack_requeue = true;
   bool stomp_implicit_connect = false;
@@ -399,7 +393,9 @@ struct settings {
   std::chrono::milliseconds cluster_forget_after{};
   std::optional<std::filesystem::path> cluster_discovery_ca, cluster_discovery_certificate,
       cluster_discovery_key, cluster_discovery_password_file;
-  std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
+  std::optional<std::filesystem::path> cluster_secret_file, cluster_previous_secret_file, cluster_certificate,
+      cluster_key, cluster_ca;
+  string_list_setting cluster_certificate_names;
   std::chrono::milliseconds cluster_down_after{};
   bool cluster_keeps_queues = true;
   bool cluster_standby = false;
@@ -438,7 +434,7 @@ using setting_member = std::variant<
     log_format settings::*, std::optional<listen_address> settings::*,
     std::optional<std::filesystem::path> settings::*, network_list settings::*, memory_limit settings::*,
     certificate_check settings::*, login_source settings::*, product_name settings::*,
-    prefetch_scope settings::*, object_name settings::*, std::optional<hidden_text> settings::*,
+    prefetch_scope settings::*, object_name settings::*, std::optional<secret> settings::*,
     definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
     site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*,
     collector_url settings::*, protocol_address settings::*, url_path settings::*, dialect_name settings::*,

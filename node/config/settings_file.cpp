@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstddef>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -191,11 +192,16 @@ std::string with_plain_gaps(std::string_view text) {
   return out;
 }
 
-bool may_be_secret_key(std::string_view key, const settings& values) {
-  return key.ends_with("password") || key.ends_with("secret") || key.ends_with("_pass") ||
-         std::ranges::any_of(values.added, [key](const added_setting& row) {
-           return row.is_secret && key.find(row.key) != std::string_view::npos;
-         });
+// Returns nullopt if no setting has this key, with or without its table.
+std::optional<bool> is_secret_key(std::string_view key, const settings& values) {
+  std::optional<bool> out;
+  const auto consider = [key, &out](const std::string& name, bool is_secret) {
+    if (name == key || name.ends_with('.' + std::string{key})) out = out.value_or(false) || is_secret;
+  };
+  for (const auto& row : setting_table())
+    consider(row.name(), std::holds_alternative<std::optional<secret> settings::*>(row.member));
+  for (const auto& row : values.added) consider(row.name(), row.is_secret);
+  return out;
 }
 
 // Says what to write instead of a slip that people often make, or else what the library says of the line.
@@ -210,13 +216,15 @@ std::string syntax_fault(std::string_view text, const toml::parse_error& failure
   if (text.starts_with('[')) return std::string{failure.description()};
   if (equals == std::string_view::npos) return "expected KEY = VALUE, or a comment that starts with #";
   const auto key = text.substr(0, text.find_last_not_of(" \t", equals - 1) + 1);
+  // Any part of a line that names no setting may be a password.
+  const auto is_secret = is_secret_key(key, values);
+  if (!is_secret) return "expected KEY = VALUE, with strings in quotes, and each key only once";
   auto value = text.substr(equals + 1);
   value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
   if (value.empty() || value.starts_with('#')) return "missing value after " + std::string{key} + " =";
   if (value.starts_with('"') && value.find('"', 1) == std::string_view::npos)
     return "the string after " + std::string{key} + " = has no closing quote";
-  if (may_be_secret_key(key, values))
-    return std::string{key} + " must be set once, to a string in 'single quotes'";
+  if (*is_secret) return std::string{key} + " must be set once, to a string in 'single quotes'";
   const auto word = value.substr(0, value.find_first_of(" \t#\""));
   const bool is_text = std::isalpha(static_cast<unsigned char>(value.front())) != 0 ||
                        word.find_first_of("/*:") != std::string_view::npos;

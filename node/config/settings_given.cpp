@@ -1,8 +1,8 @@
 #include "node/config/settings_given.hpp"
 
+#include "base/secret_file.hpp"
 #include "base/typed_text.hpp"
 #include "node/config/added_settings.hpp"
-#include "node/config/password_text.hpp"
 #include "node/config/setting_value.hpp"
 
 #include <algorithm>
@@ -121,12 +121,12 @@ void apply_rabbitmq_environment(const std::map<std::string, std::string>& enviro
       if (is_file && ours == "access.default_password") {
         name += "_file";
       } else if (is_file) {
-        auto text = password_in_file(value);
+        const auto text = read_secret_file(value);
         if (!text) {
           wrong.add("environment: " + variable + ": " + text.error().text);
           continue;
         }
-        value = std::move(*text);
+        value = text->reveal();
       }
       const auto row = std::find_if(setting_table().begin(), setting_table().end(),
                                     [&](const setting& candidate) { return candidate.name() == name; });

@@ -51,4 +51,13 @@ TEST_CASE("percent-decoding keeps a plus, and rejects a broken escape", "[url]")
   for (const auto* text : {"%", "%2", "%zz", "a%20%2"}) CHECK_FALSE(percent_decode(text).has_value());
 }
 
+TEST_CASE("the passwords of URLs in a text are masked, and nothing else", "[url]") {
+  CHECK(without_url_passwords(R"(a = "amqp://u:p@h:1/v": wrong)") == R"(a = "amqp://u:***@h:1/v": wrong)");
+  CHECK(without_url_passwords("ldap://a:389,ldap://u:p/@q@b,ws://u:123@c") ==
+        "ldap://a:389,ldap://u:***@b,ws://u:***@c");
+  for (const std::string plain :
+       {"", "://", "etcd:https://u@h:2379/mq", "https://h:443/a@b", "https://h/a:b@c", "ws://h:1 a@b"})
+    CHECK(without_url_passwords(plain) == plain);
+}
+
 }  // namespace url_test

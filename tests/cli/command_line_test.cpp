@@ -368,6 +368,9 @@ TEST_CASE("posthornd's options are the settings' flags", "[command_line]") {
   const auto stray = parse_daemon_options({"stray"});
   REQUIRE(stray.has_error());
   CHECK(stray.error().text.find("stray") != std::string::npos);
+  for (const auto& wrong : {parse_daemon_options({"--default-password", "sesame"}),
+                            parse_daemon_options({"--default-password=sesame"})})
+    CHECK(wrong.error().text.starts_with("unexpected argument --default-password; "));
 }
 
 TEST_CASE("actors events tells what befell whom, and why", "[command_line]") {

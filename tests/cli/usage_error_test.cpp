@@ -71,4 +71,16 @@ TEST_CASE("an option that does not exist is named, and the one that was meant", 
   CHECK(complaint({"status", "--url"}).starts_with("posthorn: --url"));
 }
 
+TEST_CASE("a wrong command line is not quoted with its password", "[usage]") {
+  using words = std::vector<std::string>;
+  for (const auto& wrong :
+       {words{"--pasword", "sesame"}, words{"--pasword", "sesame", "status"},
+        words{"users", "add", "anna", "--sesame"}, words{"users", "password", "anna", "open", "sesame"},
+        words{"status", "http://anna:sesame@mq1"}, words{"--password", "“sesame”", "stauts"}}) {
+    const auto text = complaint(wrong);
+    CAPTURE(text);
+    CHECK(text.find("sesame") == std::string::npos);
+  }
+}
+
 }  // namespace usage_error_test

@@ -44,6 +44,7 @@ struct node_plan {
   std::string secret = "a secret that is long enough";
   std::chrono::milliseconds down_after = 5s;
   bool serves = true;
+  std::string previous_secret{};
 };
 
 // The stores 1 and 2 are the members, under the same numbers. All fields belong to the thread of the links.
@@ -58,11 +59,12 @@ struct linked_node {
   std::unique_ptr<tcp_links> net;
 
   explicit linked_node(const node_plan& plan) : other{3 - plan.store} {
-    const secret_file file{plan.secret};
+    const secret_file file{plan.secret}, previous{plan.previous_secret};
     auto opened = tcp_links::open({.listen = "127.0.0.1:0",
                                    .secret_file = file.path,
                                    .down_after = plan.down_after,
-                                   .link_threads = plan.store == 1 ? 2U : 0U},
+                                   .link_threads = plan.store == 1 ? 2U : 0U,
+                                   .previous_secret_file = plan.previous_secret.empty() ? "" : previous.path},
                                   {"mq" + std::to_string(plan.store), "", {plan.store}, 1, {plan.cluster}},
                                   [this](severity level, const std::string& line) {
                                     if (level >= severity::warning) log += line + '\n';

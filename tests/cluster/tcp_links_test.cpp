@@ -242,21 +242,50 @@ TEST_CASE("strangers are told which port this is, and idle ones keep no node out
 }
 
 TEST_CASE("a secret is the same however an editor saved it, and a probe makes no session", "[links]") {
-  linked_node one{{.secret = "short"}};
-  CHECK(one.logs("too short to be secure"));
+  linked_node one{{.secret = "sixteen letters!"}};
   const auto probed = [&](const std::string& text) {
     return probe({.secret_file = secret_file{text}.path}, one.address());
   };
-  CHECK(probed("\xEF\xBB\xBF short\r\n\r\n").value().name == "mq1");
-  CHECK(probed({"\xFF\xFEs\0h\0o\0r\0t\0\n\0", 14}).value().cluster == cluster_id{7});
-  CHECK_THAT(probed("shorT").error().text, ContainsSubstring("a different secret"));
+  CHECK(probed("\xEF\xBB\xBF sixteen letters!\r\n\r\n").value().name == "mq1");
+  std::string utf16 = "\xFF\xFE";
+  for (const char c : std::string_view{"sixteen letters!\n"}) utf16 += {c, '\0'};
+  CHECK(probed(utf16).value().cluster == cluster_id{7});
+  CHECK_THAT(probed("sixteen Letters!").error().text, ContainsSubstring("a different secret"));
   CHECK_THAT(probed("\xEF\xBB\xBF \n").error().text, ContainsSubstring("is empty"));
   CHECK(one.sees(""));
 }
 
+TEST_CASE("a short secret is refused, and so is one that every user can read", "[links]") {
+  const secret_file weak{"fifteen letters\n"}, strong{node_plan{}.secret};
+  CHECK_THAT(check_credentials({.secret_file = weak.path}).error().text,
+             ContainsSubstring("shorter than 16"));
+  CHECK(check_credentials({.secret_file = strong.path, .previous_secret_file = weak.path}).has_value());
+  std::filesystem::permissions(strong.path, std::filesystem::perms::others_read,
+                               std::filesystem::perm_options::add);
+  CHECK_THAT(check_credentials({.secret_file = strong.path}).error().text, ContainsSubstring("chmod o-rw"));
+}
+
+TEST_CASE("a node with two secrets links with a node that has either, whichever dials", "[links]") {
+  const std::string before = "the secret before the rotation", after = "the secret after the rotation";
+  for (const auto& theirs : {before, after}) {
+    for (const bool dials : {true, false}) {
+      CAPTURE(theirs, dials);
+      linked_node one{{.secret = after, .previous_secret = before}}, two{{.store = 2, .secret = theirs}};
+      (dials ? one : two).dial({(dials ? two : one).address()});
+      CHECK((one.is_connected() && two.is_connected()));
+    }
+  }
+  const linked_node old{{.secret = before}}, rotating{{.secret = after, .previous_secret = before}};
+  const secret_file current{after}, previous{before}, other{node_plan{}.secret};
+  CHECK(
+      probe({.secret_file = current.path, .previous_secret_file = previous.path}, old.address()).has_value());
+  CHECK_THAT(probe({.secret_file = other.path}, rotating.address()).error().text,
+             ContainsSubstring("a different secret"));
+}
+
 TEST_CASE("wrong settings of links are refused, and a port in use is unreachable", "[links]") {
   const linked_node one{{1}};
-  const secret_file file{"secret"};
+  const secret_file file{node_plan{}.secret};
   const auto failure = [](const cluster_settings& settings) {
     return tcp_links::open(settings, {}, {}).error();
   };

@@ -77,7 +77,7 @@ fuzz_libraries = {
     'packages': ['ldap', 're2'],
   },
   'settings': {
-    'sources': ['node/config/endpoint_setting.cpp', 'node/config/login_setting.cpp', 'node/config/password_text.cpp',
+    'sources': ['node/config/endpoint_setting.cpp', 'node/config/login_setting.cpp',
       'node/config/rabbitmq_config.cpp', 'node/config/rabbitmq_formation.cpp', 'node/config/rabbitmq_logins.cpp',
       'node/config/setting_faults.cpp', 'node/config/setting_table.cpp', 'node/config/setting_value.cpp', 'node/config/process_setting.cpp',
       'node/config/settings.cpp', 'node/config/settings_file.cpp', 'node/config/settings_given.cpp', 'net/network.cpp',

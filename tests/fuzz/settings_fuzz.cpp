@@ -47,7 +47,7 @@ void check_round_trip(const result<effective_settings>& loaded) {
   const auto again = read_file(print_config(*loaded));
   if (!again) return require(false, again.error().text.c_str());
   for (const auto* row : changed_settings(loaded->values, *again)) {
-    require(std::holds_alternative<std::optional<hidden_text> settings::*>(row->member) ||
+    require(std::holds_alternative<std::optional<secret> settings::*>(row->member) ||
                 shown_value(*row, loaded->values) == shown_value(*row, *again),
             (row->name() + " survives a round trip").c_str());
   }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "base/secret.hpp"
 
 #include <chrono>
 #include <functional>
@@ -14,7 +15,7 @@ namespace posthorn::http {
 // The settings http.oauth_* (docs/operating/dashboard.md).
 struct oauth_client_settings {
   std::string client_id{};
-  std::string client_secret{};  // empty for a public client
+  secret client_secret{};  // empty for a public client
   std::string scopes{};
   std::string provider_url{};          // the issuer
   std::string authorization_params{};  // a query, such as "audience=posthorn"

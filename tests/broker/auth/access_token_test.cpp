@@ -42,7 +42,7 @@ TEST_CASE("a token's issuer and audience must match exactly", "[oauth]") {
   for (const auto* wrong :
        {R"({"aud":"mq2"})", R"({"aud":"a mq"})", R"({"aud":[["mq"]]})", R"({"aud":null})"}) {
     CHECK(is_refused_with(with_claims(wrong), "audience"));
-    CHECK(with_claims(wrong, {.resource_server_id = "mq", .verify_aud = false}).has_value());
+    CHECK(with_claims(wrong, {.resource_server_id = "mq", .issuer = "idp", .verify_aud = false}).has_value());
   }
   for (const auto* wrong :
        {R"({"iss":"idp/"})", R"({"iss":"idp\u0000"})", R"({"iss":["idp"]})", R"({"iss":null})"})
@@ -50,7 +50,8 @@ TEST_CASE("a token's issuer and audience must match exactly", "[oauth]") {
 }
 
 TEST_CASE("a token's user is named by a preferred claim, then sub, then client_id", "[oauth]") {
-  const oauth_settings settings{.resource_server_id = "mq", .preferred_username_claims = {"upn", "email"}};
+  const oauth_settings settings{
+      .resource_server_id = "mq", .issuer = "idp", .preferred_username_claims = {"upn", "email"}};
   CHECK(with_claims(R"({"upn":7,"email":"e"})", settings).value()->name() == "e");
   CHECK(with_claims(R"({"client_id":"c"})", settings).value()->name() == "app");
   CHECK(with_claims(R"({"sub":"","client_id":"c"})").value()->name() == "c");
@@ -61,7 +62,7 @@ TEST_CASE("a token's user is named by a preferred claim, then sub, then client_i
 TEST_CASE("a token selects its key by id, and the settings restrict the choice", "[oauth]") {
   const token_signer first{"first"}, second{"second"};
   const std::vector keys{first.public_key(), second.public_key()};
-  oauth_settings settings{.resource_server_id = "mq"};
+  oauth_settings settings{.resource_server_id = "mq", .issuer = "idp"};
   const auto checked = [&](const token_signer& signer) {
     return check_token(signer.token(), keys, settings, token_now);
   };
@@ -81,7 +82,7 @@ TEST_CASE("a token that is changed or cut anywhere is refused", "[oauth]") {
   const token_signer signer{"first"};
   const std::vector keys{signer.public_key()};
   const auto is_accepted = [&](const std::string& text) {
-    return check_token(text, keys, {.resource_server_id = "mq"}, token_now).who.has_value();
+    return check_token(text, keys, {.resource_server_id = "mq", .issuer = "idp"}, token_now).who.has_value();
   };
   const auto token = signer.token();
   REQUIRE(is_accepted(token));

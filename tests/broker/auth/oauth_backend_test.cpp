@@ -62,7 +62,7 @@ TEST_CASE("an invalid OAuth 2 setting is named in the error", "[oauth]") {
     return is_refused_with(check_oauth_settings(settings), text);
   };
   CHECK(rejects(&oauth_settings::resource_server_id, "", "resource_server_id"));
-  CHECK(rejects(&oauth_settings::issuer, "", "issuer, jwks_uri or signing_keys"));
+  CHECK(rejects(&oauth_settings::issuer, "", "needs auth.oauth2.issuer"));
   CHECK(rejects(&oauth_settings::jwks_uri, "http://idp.example", "jwks_uri uses http"));
   CHECK(rejects(&oauth_settings::ca_file, "/dev/null", "ca_file"));
   CHECK(rejects(&oauth_settings::algorithms, std::vector<std::string>{"none"}, "'none' is not supported"));

@@ -25,7 +25,8 @@ public:
   [[nodiscard]] signing_key public_key() const { return signing_key::from_jwk(jwk()).value(); }
 
   [[nodiscard]] std::string token(const char* algorithm = "ES256") const {
-    constexpr std::string_view claims = R"({"sub":"app","aud":"mq","exp":7000000000,"scope":"mq.read:*/*"})";
+    constexpr std::string_view claims =
+        R"({"iss":"idp","sub":"app","aud":"mq","exp":7000000000,"scope":"mq.read:*/*"})";
     const std::shared_ptr<cjose_header_t> header{cjose_header_new(nullptr), cjose_header_release};
     cjose_header_set(header.get(), "alg", algorithm, nullptr);
     if (!id_.empty()) cjose_header_set(header.get(), "kid", id_.c_str(), nullptr);

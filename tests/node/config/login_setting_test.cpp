@@ -19,17 +19,26 @@ TEST_CASE("login settings are printed as they were read, without their secrets",
     vhost = "/"
     read = '^a\.'
     routing_key = ""
+    [[auth.ldap.grant]]
+    group = "*"
+    tags = ["management"]
   )",
                               "file")
                     .value();
   CHECK(loaded.values.oauth2_signing_keys.at("b") == "/b.pem");
   CHECK(loaded.values.oauth2_scope_prefix == "");
   CHECK(loaded.values.ldap_grant_tables.at(0).groups.size() == 2);
+  CHECK(loaded.values.ldap_grant_tables.at(1).groups.empty());
   CHECK(parse_auth_backends(loaded.values.auth_backends).value().at(0).authz == auth_source::internal);
   const auto printed = print_config(loaded);
   CHECK(printed.find("sesame") == std::string::npos);
   loaded.values.ldap_bind_password = loaded.values.http_oauth_client_secret = std::nullopt;
   CHECK(changed_settings(loaded.values, load_settings({}, printed, "file").value().values).empty());
+}
+
+TEST_CASE("a URL is printed without its password", "[login_setting]") {
+  const auto loaded = load_settings({}, "auth.ldap.servers = ['ldap://admin:sesame@host']", "file").value();
+  CHECK(print_config(loaded).find("ldap://admin:***@host") != std::string::npos);
 }
 
 TEST_CASE("an invalid login setting is explained without showing a secret", "[login_setting]") {
@@ -42,6 +51,13 @@ TEST_CASE("an invalid login setting is explained without showing a secret", "[lo
       {"http.oauth_client_id = 'a'", "auth.backends"},
       {"auth.ldap.bind_password = sesame", "quotes"},
       {"[auth.ldap]\nbind_password = 'sesame'\nbind_password_file = 'a'", "remove one"},
+      {"auth.ldap.bind_pasword = sesame", "strings in quotes"},
+      {"[auth.ldap]\nbind_password sesame==", "strings in quotes"},
+      {"auth.ldap = { bind_password = sesame }", "strings in quotes"},
+      {"store.key_command = sesame", "quotes"},
+      {"auth.ldap.servers = ldap://admin:sesame@host", "admin:***@host"},
+      {"amqp.listen = 'amqp://admin:sesame@host/'", "admin:***@host"},
+      {"[[auth.ldap.grant]]\nvhost = '/'", "group is missing"},
       {"[auth.ldap.grant]\nvhost = '/'", "double brackets"},
       {"[[auth.ldap.grant]]\ngroups = 'cn=a'", "unknown key"},
       {"[[auth.ldap.grant]]\ngroup = []", "a DN"},

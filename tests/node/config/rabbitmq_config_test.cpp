@@ -62,7 +62,7 @@ log.console.level = warning
   CHECK(s.amqp_handshake_timeout == 15s);
   CHECK(s.amqp_consumer_timeout == 2h);
   CHECK(s.access_default_user.text == "carol");
-  CHECK(s.access_default_password->text == "s3#cret");
+  CHECK(s.access_default_password->reveal() == "s3#cret");
   CHECK(s.access_default_vhost.text == "team");
   CHECK(s.memory_high_watermark == memory_limit{0.7, 0});
   CHECK(s.store_disk_free_min->bytes == 2'000'000'000);
@@ -140,7 +140,7 @@ TEST_CASE("what cannot be taken is listed with its line and the reason", "[rabbi
         std::string::npos);
   CHECK(why_not("heartbeat = often", "heartbeat").find("amqp.heartbeat takes") != std::string::npos);
   CHECK_FALSE(why_not("no.such.key = 1", "no.such.key").empty());
-  CHECK_FALSE(why_not("heartbeat 60", "heartbeat 60").empty());
+  CHECK_FALSE(why_not("heartbeat 60", "heartbeat").empty());
   CHECK_FALSE(why_not("default_pass = encrypted:abc", "default_pass").empty());
   CHECK_FALSE(
       why_not("listeners.tcp.1 = 10.0.0.1:5672\nlisteners.tcp.2 = 10.0.0.2:5672", "listeners.tcp.2").empty());
@@ -230,7 +230,7 @@ anonymous_login_user = none
   CHECK(s.mqtt_max_connections == 0);
   CHECK(s.mqtt_exchange.text == "devices");
   CHECK(s.stomp_listen.at == listen_address{"10.0.0.7", 61613});
-  CHECK(s.stomp_default_pass == hidden_text{"s3cret"});
+  CHECK(s.stomp_default_pass->reveal() == "s3cret");
   CHECK(s.web_mqtt_listen.at == listen_address{"::1", 15675});
   CHECK(s.web_mqtt_ws_path.text == "/mqtt");
   CHECK(s.web_stomp_listen.at == listen_address{"*", 8080});
@@ -249,6 +249,18 @@ TEST_CASE("an invalid address of a WebSocket listener opens no port", "[rabbitmq
 TEST_CASE("a key that both brokers have does not make a file RabbitMQ's", "[rabbitmq_config]") {
   CHECK(settings_of("mqtt.prefetch = 7\n").mqtt_prefetch == 7);
   CHECK(is_rabbitmq_config("mqtt.prefetch = 7\nmqtt.listeners.tcp.1 = 1883\n"));
+}
+
+TEST_CASE("a line that cannot be imported is reported without its password", "[rabbitmq_config]") {
+  for (const auto* line : {"default_pass sesame", "default_pass: sesame",
+                           "default_pass:sesame==", "default_pas sesame=1", "sesame", "sesame==",
+                           "auth_ldap.other_bind.password sesame=", "listeners.tcp.1 = amqp://u:sesame@h"}) {
+    const auto rest = import_rabbitmq_config(line).value().rest;
+    CAPTURE(line);
+    REQUIRE(rest.size() == 1);
+    CHECK(rest.front().line == 1);
+    CHECK((rest.front().key + rest.front().why).find("sesame") == std::string::npos);
+  }
 }
 
 }  // namespace rabbitmq_config_test

@@ -364,7 +364,7 @@ TEST_CASE("a first user needs a password, which is never shown", "[settings]") {
   sources.environment["POSTHORN_ACCESS_DEFAULT_USER"] = "carol";
   sources.environment["POSTHORN_ACCESS_DEFAULT_PASSWORD"] = "s3cret";
   const auto loaded = load_settings(sources).value();
-  CHECK(loaded.values.access_default_password->text == "s3cret");
+  CHECK(loaded.values.access_default_password->reveal() == "s3cret");
   CHECK(print_config(loaded).find("s3cret") == std::string::npos);
   CHECK(load_settings(nothing_set(), print_config(loaded), file_name)
             .has_error());  // the password is not in it
@@ -382,7 +382,7 @@ TEST_CASE("the variables of RabbitMQ's image name the first user, and ours count
                          {"RABBITMQ_DEFAULT_VHOST", "team"}};
   auto loaded = load_settings(sources).value();
   CHECK(loaded.values.access_default_user.text == "carol");
-  CHECK(loaded.values.access_default_password->text == "s3cret");
+  CHECK(loaded.values.access_default_password->reveal() == "s3cret");
   CHECK(loaded.values.access_default_vhost.text == "team");
   CHECK(print_config(loaded).find("RABBITMQ_DEFAULT_USER") != std::string::npos);
   sources.environment["POSTHORN_ACCESS_DEFAULT_PASSWORD_FILE"] = "/run/secrets/carol";

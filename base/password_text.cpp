@@ -1,22 +1,15 @@
-#include "node/config/password_text.hpp"
+#include "base/password_text.hpp"
 
 #include "base/saved_text.hpp"
 #include "base/utf8.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <fstream>
-#include <iostream>
-#include <system_error>
 
 namespace posthorn {
 namespace {
 
-// No password is as long. A wrong path may name any file.
-constexpr std::size_t size_max = std::size_t{64} << 10U;
-
 // In UTF-16 a line end has two octets, of which the first or the second is zero.
-std::string first_line(std::istream& from) {
+std::string first_saved_line(std::istream& from) {
   std::string out;
   const auto is_at_end = [&] {
     if (!out.ends_with('\n') && !out.ends_with(std::string_view{"\n\0", 2})) return false;
@@ -25,7 +18,7 @@ std::string first_line(std::istream& from) {
     if (out.starts_with("\xFE\xFF")) return out.size() % 2 == 0 && out[out.size() - 2] == '\0';
     return out.ends_with('\n');
   };
-  for (char c = 0; out.size() <= size_max && !is_at_end() && from.get(c);) out += c;
+  for (char c = 0; out.size() <= password_size_max && !is_at_end() && from.get(c);) out += c;
   return out;
 }
 
@@ -44,7 +37,7 @@ std::optional<std::string> password_fault(std::string_view text) {
 
 result<std::string> password_from(std::string_view bytes) {
   const auto wrong = [](const std::string& why) { return refused("the password cannot be used: " + why); };
-  if (bytes.size() > size_max) return wrong("it is longer than 64 KiB");
+  if (bytes.size() > password_size_max) return wrong("it is longer than 64 KiB");
   auto text = saved_text(bytes);
   if (!text) return wrong(text.error().text);
   // Empty lines may follow, but spaces in the password's own line count.
@@ -54,24 +47,6 @@ result<std::string> password_from(std::string_view bytes) {
   return text;
 }
 
-result<std::string> password_in_file(const std::filesystem::path& file) {
-  std::ifstream in{file, std::ios::binary};
-  std::string bytes(size_max + 1, '\0');
-  if (in) in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-  if (!in.is_open() || in.bad()) {
-    return refused("cannot read the password in " + file.string() + ": " +
-                   std::generic_category().message(errno));
-  }
-  bytes.resize(static_cast<std::size_t>(in.gcount()));
-  auto out = password_from(bytes);
-  if (!out) return refused(file.string() + ": " + out.error().text);
-  // Settings are read before there is a log.
-  if (out->starts_with(' ') || out->ends_with(' '))
-    std::cerr << "warning: the secret in " << file.string()
-              << " starts or ends with a space, which counts as part of it\n";
-  return out;
-}
-
-result<std::string> password_in_line(std::istream& from) { return password_from(first_line(from)); }
+result<std::string> password_in_line(std::istream& from) { return password_from(first_saved_line(from)); }
 
 }  // namespace posthorn

@@ -1,4 +1,4 @@
-#include "node/config/password_text.hpp"
+#include "base/password_text.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
