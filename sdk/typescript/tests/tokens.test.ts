@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, workflow } from 'posthorn';
 import type { Item } from '#internal/wire/items.js';
+import { readSecretFile } from '#internal/wire/secret-file.js';
 import { TokenRenewal } from '#internal/wire/token-renewal.js';
 import { RealNode, until } from './real-node.js';
 import { listen, push } from './scripted-server.js';
@@ -74,6 +75,24 @@ test('a node that names no expiry gets no token', async t => {
   assert.deepEqual(asked, []);
 });
 
+test('a password file is read as the command line reads it', t => {
+  const folder = mkdtempSync(join(tmpdir(), 'posthorn-password-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const read = (content: string | Buffer) => {
+    writeFileSync(join(folder, 'password'), content);
+    return readSecretFile(join(folder, 'password'));
+  };
+  const text = '\ufeff größe \r\n \n';
+  const utf16 = () => Buffer.from(text, 'utf16le');
+  const utf32 = () => Buffer.from([...text].join('\0').concat('\0'), 'utf16le');
+  for (const content of [text, utf16(), utf16().swap16(), utf32(), utf32().swap32()]) {
+    assert.equal(read(content), ' größe ');
+  }
+  for (const wrong of ['\n', '\ufeff', 'one\ntwo\n', Buffer.from('München', 'latin1')]) {
+    assert.throws(() => read(wrong), /one line of UTF-8/);
+  }
+});
+
 test('a token file is read again', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'posthorn-token-'));
   process.env.POSTHORN_TOKEN_FILE = join(folder, 'token');
@@ -120,13 +139,13 @@ test('a worker outlasts its first token on one connection, and survives stale on
     const scope = 'posthorn.read:*/* posthorn.write:*/* posthorn.configure:*/*';
     const parts = [
       { alg: 'RS256', kid: 'k' },
-      { sub: 'worker', aud: 'posthorn', exp, scope },
+      { iss: 'tests', sub: 'worker', aud: 'posthorn', exp, scope },
     ];
     const text = parts.map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
     return `${text}.${sign('sha256', Buffer.from(text), privateKey).toString('base64url')}`;
   };
   const settings = ['--auth-backends=internal,oauth2', '--oauth2-resource-server-id=posthorn'];
-  const start = () => node.start(...settings, `--oauth2-signing-keys=k=${key}`);
+  const start = () => node.start(...settings, '--oauth2-issuer=tests', `--oauth2-signing-keys=k=${key}`);
   await start();
   await assert.rejects(connect({ url: node.url, token: () => tokenUntil(1) }), { code: 'refused' });
 

@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Duration } from '../duration.js';
 import type { Log } from '../log.js';
+import { readSecretFile } from './secret-file.js';
 import { type TokenSource, tokenOf } from './token-source.js';
 
 export interface ConnectionOptions {
@@ -89,7 +90,8 @@ export function tlsOf({ tls }: ConnectionOptions, url: URL): ConnectionOptions['
 }
 
 function secret(variable: string): string | undefined {
-  return process.env[variable] || file(`${variable}_FILE`)?.replace(/\r?\n$/, '');
+  const path = process.env[`${variable}_FILE`];
+  return process.env[variable] || (path ? readSecretFile(path) : undefined);
 }
 
 function file(variable: string): string | undefined {
