@@ -158,6 +158,23 @@ def test_the_cache(t):
     require(opens(node, "app"), "the login is no longer cached")
 
 
+def test_a_disabled_account_does_not_log_in_with_a_certificate(t):
+    schema = "attributetype ( 2.16.840.1.113730.3.1.610 NAME 'nsAccountLock' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )"
+    accounts = "".join(ldif(user_dn(name), objectClass=["account", "extensibleObject"], uid=name, nsAccountLock=lock)
+                       for name, lock in (("left", "true"), ("returned", "false")))
+    server, root = Slapd(t, config=schema, more=accounts), authority(t.directory)
+    node = t.node(options=[*server.flags(), "--ldap-grant", '[{ group = "*", vhost = "/" }]', *tls_options(root.issue("node"), "peer", root.certificate)])
+
+    def with_certificate(name):
+        over(tls_socket(node.port, client_context(root, root.issue(name)))).open(mechanism="EXTERNAL", response="").close()
+
+    with_certificate("nobody")
+    with_certificate("returned")
+    with closes(403, "ACCESS_REFUSED…", "connection"):
+        with_certificate("left")
+    poll("the log has the reason", lambda: "disabled or locked" in node.log_tail(1000))
+
+
 def test_pairs_of_back_ends_and_certificates(t):
     server, root = Slapd(t), authority(t.directory)
     node = t.node(options=[*server.flags(), "--auth-backends", "ldap+internal,internal+ldap,internal"])
@@ -279,7 +296,8 @@ def test_the_ca_file_is_read_only_when_it_changes(t):
 def test_wrong_settings_are_explained(t):
     server = Slapd(t)
     for flags, text in ((["--ldap-servers", "127.0.0.1"], "ldap://HOST"), (["--ldap-bind-password-file", "/dev/null"], "it is empty"),
-                        (["--ldap-ca-file", f"{t.directory}/absent"], "cannot read"), (["--ldap-grant", '[{ read = ".*" }]'], "vhost is missing")):
+                        (["--ldap-ca-file", f"{t.directory}/absent"], "cannot read"), (["--ldap-grant", '[{ vhost = "/" }]'], "group is missing"),
+                        (["--ldap-grant", '[{ group = "*", read = ".*" }]'], "vhost is missing")):
         done = subprocess.run(t.node(start=False, options=[*server.flags(), *flags]).command(), capture_output=True, text=True, timeout=60, check=False)
         equal((done.returncode, text in done.stderr), (78, True), done.stderr)
     node = t.node(options=[*server.flags(), "--ldap-bind-dn", user_dn("app")])

@@ -184,6 +184,9 @@ def test_key_files_verify_every_algorithm(t):
     point = openssl("pkey", "-pubout", "-outform", "DER", given=stranger.pem.encode())[-64:]
     own_key = {"kty": "EC", "crv": "P-256", "x": encoded(point[:32]), "y": encoded(point[32:])}
     refuses(node, stranger.token(header={"jwk": own_key}), "matches no known key")
+    refuses(node, keys[0].token(iss=None), "issuer")
+    any_issuer = start(t, *flags, "--oauth2-issuer", "none", label="any-issuer", start=False).spawn()
+    require(any_issuer.process.wait(WITHIN) != 0 and "needs auth.oauth2.issuer" in any_issuer.log_tail(), any_issuer.log_tail())
 
     wrong = start(t, *BACKEND_FLAGS, "--oauth2-signing-keys", f"a={folder / 'private.pem'}", label="wrong", start=False).spawn()
     require(wrong.process.wait(WITHIN) != 0 and "contains a private key" in wrong.log_tail(), wrong.log_tail())

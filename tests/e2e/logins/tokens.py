@@ -13,9 +13,9 @@ import urllib.request
 from harness import require, skip
 from ports import free_port
 
-AUDIENCE = "posthorn"
+AUDIENCE, ISSUER = "posthorn", "tests"
 ALL = "posthorn.configure:*/* posthorn.write:*/* posthorn.read:*/*"
-BACKEND_FLAGS = ["--auth-backends", "internal,oauth2", "--oauth2-resource-server-id", AUDIENCE]
+BACKEND_FLAGS = ["--auth-backends", "internal,oauth2", "--oauth2-resource-server-id", AUDIENCE, "--oauth2-issuer", ISSUER]
 CURVES = {"ES256": ("P-256", 32), "ES384": ("P-384", 48), "ES512": ("P-521", 66)}
 
 
@@ -57,7 +57,7 @@ class Key:
 
     def token(self, header=None, **claims):
         """A token that permits everything for an hour, unless the arguments change its claims. None removes a claim."""
-        claims = {"sub": "app", "aud": AUDIENCE, "scope": ALL, "exp": int(time.time()) + 3600, **claims}
+        claims = {"iss": ISSUER, "sub": "app", "aud": AUDIENCE, "scope": ALL, "exp": int(time.time()) + 3600, **claims}
         message = encoded({"alg": self.alg, "kid": self.kid, **(header or {})}) + "." + encoded(claims)
         return message + "." + encoded(self.sign(message))
 

@@ -299,7 +299,7 @@ def test_wrong_settings_say_what_to_do(t):
                           (["srv:a/b"], "write srv:NAME"), (["etcd:http://127.0.0.1:1"], "write etcd:URL/PREFIX"),
                           (["etcd:http://carol:s3cret@127.0.0.1:1/mq"], "without a password"),
                           (["etcd:http://carol@127.0.0.1:1/mq"], "must be used together"),
-                          (["etcd:http://carol@127.0.0.1:1/mq", "--cluster-discovery-password-file", "/dev/null"], "cannot read a password"),
+                          (["etcd:http://carol@127.0.0.1:1/mq", "--cluster-discovery-password-file", "/dev/null"], "it is empty"),
                           (["kubernetes:a/b/c"], "write kubernetes:SERVICE"),
                           (["kubernetes:mq"], "not running in a Kubernetes pod"),
                           (["dns:localhost", "--cluster", "none"], "needs cluster.listen"),

@@ -91,6 +91,8 @@ class pod(host):
 
     def command(self):
         steps = [step for inner, outer in self.mounts.items() for step in (["mkdir", "-p", inner], ["mount", "--bind", outer, inner])]
+        secret_volumes = {one["name"] for one in self.spec.get("volumes", ()) if "secret" in one}  # The kubelet mounts them read-only.
+        steps += [["mount", "-o", "remount,bind,ro", one["mountPath"]] for one in self.container.get("volumeMounts", ()) if one["name"] in secret_volumes]
         if self.container.get("securityContext", {}).get("readOnlyRootFilesystem"):
             steps.append(["mount", "-o", "remount,bind,ro", "/"])
         words = self.container.get("command", json.loads(of_the_image("ENTRYPOINT"))) + self.container.get("args", [])

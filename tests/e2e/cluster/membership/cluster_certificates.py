@@ -68,13 +68,37 @@ def test_cluster_certificates_are_reported_and_read_again(t):
     mq1.api("GET", CHECK)
 
 
+def test_only_a_certificate_with_the_name_of_a_node_joins(t):
+    mq1, mq2 = group = cluster(t, 2, start=False)
+    root = lasting_authority(t.directory, "company")
+
+    def certified(node, name, admitted):
+        certificate, key = root.issue(node.name, names=f"DNS:{name}", days=60)
+        node.secret_file = None
+        node.options = ["--cluster-certificate", certificate, "--cluster-key", key, "--cluster-ca", root.certificate, "--cluster-certificate-names", admitted]
+        return node
+
+    unlisted = certified(mq1, "mq1.nodes.example", "none").spawn()
+    equal(unlisted.process.wait(60), 78)
+    require("--cluster-certificate-names" in unlisted.log(), unlisted.log())
+    certified(mq1, "mq1.nodes.example", "*.nodes.example,witness.example")
+    certified(mq2, "witness.example", "*.nodes.example,witness.example")
+    group.start()
+    for name in ("shop.example", "*.example"):
+        other = certified(group.add(), name, f"{name},*.nodes.example").spawn()
+        logs(mq1, f"its certificate /CN={other.name} has no node's name")
+        logs(other, "it does not trust this node's certificate")
+        other.kill()
+    equal([each["name"] for each in mq1.api("GET", "cluster")["nodes"]], ["mq1", "mq2"])
+
+
 def test_a_certificate_that_other_nodes_would_reject_is_not_reloaded(t):
     node, = group = cluster(t, 1, start=False)
     ours, theirs = lasting_authority(t.directory, "ours"), lasting_authority(t.directory, "theirs")
     node.secret_file, node.options = None, install(node, ours, 30)
     group.start()
     for count, (root, usage) in enumerate(((ours, "serverAuth"), (ours, "clientAuth"), (theirs, "serverAuth,clientAuth")), 1):
-        files = root.issue(node.name, names=f"DNS:localhost\nextendedKeyUsage={usage}", days=60)
+        files = root.issue(node.name, names=f"IP:127.0.0.1\nextendedKeyUsage={usage}", days=60)
         for name, source in zip(("certificate", "key"), files):
             shutil.copy(source, f"{node.directory}/{name}.pem")
         node.process.send_signal(signal.SIGHUP)

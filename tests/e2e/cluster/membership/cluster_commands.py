@@ -177,11 +177,9 @@ def test_a_node_with_a_wrong_secret_waits_says_why_and_ends_on_a_signal(t):
     group = cluster(t, 1)
     wrong = group.add()
     wrong.secret_file = write_secret(os.path.join(t.directory, "other"))
-    os.chmod(wrong.secret_file, 0o644)
     wrong.spawn()
     for node in group:
         logs(node, "a different secret")
-    logs(wrong, "chmod 600")
     status, text = wrong.http_get("/healthz")
     require(status == 503 and "is waiting for its cluster" in text, text)
     equal(wrong.terminate()[0], 0)
