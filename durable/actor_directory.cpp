@@ -64,6 +64,9 @@ permits::permit_keeper& permits_of(const node_context& node) noexcept { return n
 const std::shared_ptr<crash_log>& crash_log_of(const node_context& node) noexcept {
   return node.actors->crashes();
 }
+states::letter_eraser& letter_eraser_of(const node_context& node) noexcept {
+  return node.actors->letter_eraser();
+}
 failed_attempts& step_failures_of(const node_context& node) noexcept { return node.actors->step_failures(); }
 const kind_sweeps& sweeps_of(const node_context& node) noexcept { return node.actors->sweeps(); }
 reminder_port& reminders_of(const node_context& node) noexcept { return node.actors->reminders(); }

@@ -10,6 +10,7 @@
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/limits/permit_keeper.hpp"
 #include "durable/controls/search/run_gauges.hpp"
+#include "durable/controls/states/letter_eraser.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/handler/durable_actor.hpp"
 #include "durable/kinds/actor_owners.hpp"
@@ -114,6 +115,7 @@ actor_registry::actor_registry(node_context& node, const recovered_store& recove
           data_directory, node.clock.date(),
           [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
       step_failures_{std::make_unique<failed_attempts>()},
+      letter_eraser_{std::make_shared<states::letter_eraser>(node)},
       sweeps_{std::make_unique<kind_sweeps>(node)},
       run_gauges_{std::make_unique<run_gauges>(node)},
       workers_{posthorn::workers::make_worker_hub(node)},

@@ -94,6 +94,7 @@ public:
   [[nodiscard]] const kind_sweeps& sweeps() const noexcept { return *sweeps_; }
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
+  [[nodiscard]] states::letter_eraser& letter_eraser() const noexcept { return *letter_eraser_; }
   [[nodiscard]] failed_attempts& step_failures() const noexcept { return *step_failures_; }
   [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
   [[nodiscard]] shared_scheduler& scheduler() const noexcept { return *scheduler_; }
@@ -238,6 +239,7 @@ private:
   router_table routers_;
   std::shared_ptr<crash_log> crashes_;
   std::unique_ptr<failed_attempts> step_failures_;
+  std::shared_ptr<states::letter_eraser> letter_eraser_;
   std::unique_ptr<kind_sweeps> sweeps_;
   std::unique_ptr<run_gauges> run_gauges_;
   std::shared_ptr<posthorn::workers::worker_hub> workers_;

@@ -117,6 +117,7 @@ struct Entry {
   note @23 :Text;
   isUnfinished @24 :Bool;  # The code has not run from this entry to its next wait.
   isHandled @25 :Bool;     # The step has failed only because its reply is missing or unusable.
+  isException @26 :Bool;   # The error reply to the step quotes an exception.
 }
 
 struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.

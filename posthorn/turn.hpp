@@ -442,8 +442,9 @@ public:
     raw_.write_raw(output.name(), detail::output_json<Value>(value));
   }
 
-  // Ends the actor with this turn: its state, reminders, timers, events, maps and index values are erased. The
-  // messages of this turn are still sent. Waiting and later messages go to a fresh actor of the same name.
+  // Ends the actor with this turn: its state, reminders, timers, events, maps, index values, earlier replies and
+  // dead letters are erased. The messages of this turn are still sent.
+  // Waiting and later messages go to a fresh actor of the same name.
   // A strict service refuses a write that follows it in this turn.
   void forget() {
     finish();

@@ -114,6 +114,12 @@ inline constexpr std::string_view pending_type = "posthorn.pending", unknown_typ
 
 // The body of an error reply ends with this character if its text is meant for the holder of a call token.
 inline constexpr char rejection_mark = ' ';
+// It ends with one of these if its text quotes an exception: see broker/publishing/hidden_failures.hpp.
+enum class exception_mark : char {
+  none = 0,
+  whole = '\t',
+  details = '\n',  // Any caller may see the text before its details.
+};
 
 // Cancels the run of a workflow, or the call of an activity that has the same sender and correlation id.
 inline constexpr std::string_view cancel_type = "posthorn.cancel";

@@ -345,7 +345,7 @@ private:
     if (caller && last.what == decision::type::reject) {
       calls::reply_rejected(turn_, *caller, why, so_far, way);
     } else if (caller) {
-      turn_.reply_error(*caller, why, way);
+      turn_.reply_error(*caller, why, way, requests::exception_mark::whole);
     }
     field_table headers{{"x-last-death-text", field_value::of_string(why)}};
     const bool is_for_run = caller && is_step_of(*caller);

@@ -1,8 +1,8 @@
 // The handler of a durable actor's mailbox. These files implement it: durable_actor.cpp runs turns and queries,
 // durable_actor_workers.cpp waits for workers, durable_actor_records.cpp records replies,
 // durable_actor_requests.cpp decides which requests need a turn and how they end, durable_actor_commands.cpp
-// forgets the actor and follows the node's orders, durable_actor_states.cpp replaces its state, and
-// durable_actor_live.cpp reads and stores outputs.
+// forgets the actor and follows the node's orders, durable_actor_states.cpp replaces its state,
+// durable_actor_traces.cpp erases what it leaves when it is forgotten, and durable_actor_live.cpp reads and stores outputs.
 // The queue of an activity extends this class.
 //
 // Threads   the actor's.
@@ -64,7 +64,7 @@ public:
   void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override;
   [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_ || has_run_ended_; }
   [[nodiscard]] bool is_removable(std::int64_t now) const override {
-    return state_.life == actor_life::forgotten && end_.is_removable(now);
+    return state_.life == actor_life::forgotten && end_.is_removable(now) && !has_traces_to_erase();
   }
   [[nodiscard]] std::size_t state_size() const override { return state_.state.size(); }
   [[nodiscard]] std::size_t turns_at_once() const override;
@@ -166,7 +166,9 @@ protected:
   // --- durable_actor_commands.cpp ---
   [[nodiscard]] virtual const wait_checker* checker_of_waits() const { return kind_->waits.get(); }
   answer take_order(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
-  answer forget(outgoing& sent, const occasion& when, bool has_asked = false);
+  // With `last_message`, it also erases the recorded replies, and the dead letters up to that message.
+  answer forget(outgoing& sent, const occasion& when, bool has_asked = false,
+                std::optional<sequence> last_message = {});
   answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when);
   answer find_family(const request& asked);
   answer erase(request asked);
@@ -175,6 +177,14 @@ protected:
   answer check_waits(const order_text& order, const delivery& message, outgoing& sent, const occasion& when);
   void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0);
   [[nodiscard]] timer_write no_deadline(std::string_view question) const;
+
+  // --- durable_actor_traces.cpp ---
+  void begin_erasing_traces(outgoing& sent, const occasion& when, sequence last_message);
+  answer erase_traces(outgoing& sent, const occasion& when);
+  answer end_erasing_traces(std::string_view id, outgoing& sent);
+  [[nodiscard]] bool has_traces_to_erase() const;
+  void set_traces_timer(outgoing& sent, std::int64_t due) const;
+  void spare_new_letter(dead_letter& dead) const;
 
   // --- durable_actor_states.cpp ---
   answer put_state(const request& asked);

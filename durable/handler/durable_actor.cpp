@@ -261,7 +261,11 @@ message_handler::answer actor_handler::commit(const request& asked, raw_turn& tu
   if (is_query_request(asked)) return end_if_unborn(sent, asked.when);
   expects(state_.mailbox == port_.id, "a state is written with the acknowledgements of its own mailbox");
   expects(!turn.forgets() || !turn.stashed(), "a turn does not both forget its actor and keep its message");
-  if (turn.forgets()) return forget(sent, asked.when, !turn.asked().empty());
+  if (turn.forgets()) {
+    // A run forgets itself only when its retention ends, or if it has never started.
+    return forget(sent, asked.when, !turn.asked().empty(),
+                  kind_->is_workflow ? std::nullopt : std::optional{asked.message.at});
+  }
   auto event = last_event_;
   for (const auto& e : turn.events()) {
     sent.writes.events.push_back({state_.path, ++event, encode_event(e.type, e.body)});
@@ -418,7 +422,8 @@ void actor_handler::answer_query(const envelope_ptr& query, outgoing& sent, std:
   } else if (failure && is_rejected) {
     turn.reply_rejection(turn.caller(), *failure, way);
   } else if (failure) {
-    turn.reply_error(*failure);
+    turn.reply_error(turn.caller(), *failure, way,
+                     is_unanswered ? requests::exception_mark::none : requests::exception_mark::whole);
   }
   if (is_watched)
     turn.send_watch_reply(kind_->is_workflow ? start_time_of_run(state_.state) : 0, has_run_ended_);

@@ -42,7 +42,8 @@ timer_write actor_handler::no_deadline(std::string_view question) const {
 
 // The mailbox stays, so that waiting messages go to a fresh actor, and duplicates are still recognised. The
 // numbers of turns and events go on, because the same batch may contain turns of that actor.
-message_handler::answer actor_handler::forget(outgoing& sent, const occasion& when, bool has_asked) {
+message_handler::answer actor_handler::forget(outgoing& sent, const occasion& when, bool has_asked,
+                                              std::optional<sequence> last_message) {
   const bool awaits_replies = has_asked || !state_.questions.empty();
   if (exists()) figures_.on_forgotten();
   const std::string revision_key{actor_entry::revision_tag};
@@ -61,7 +62,9 @@ message_handler::answer actor_handler::forget(outgoing& sent, const occasion& wh
   entries_.commit_turn(sent.writes);
   // Nothing would erase these replies once the actor has no more turns.
   move_to_entries(recent_.take_all(), sent, when.now);
+  if (last_message) begin_erasing_traces(sent, when, *last_message);
   sent.writes.timers.assign({no_deadline({})});
+  if (has_traces_to_erase()) set_traces_timer(sent, when.now);
   replies_.set_timer(sent.writes, when.now);
   if (last_event_ != 0) sent.writes.prune_events.emplace_back(state_.path, last_event_);
   state_.state = {};
@@ -106,6 +109,8 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   if (order.what == verb::republish) return republish({message, sent, when});
   if (order.what == verb::find_family) return find_family({message, sent, when});
   if (order.what == verb::erase) return erase({message, sent, when});
+  if (order.what == verb::erase_traces) return erase_traces(sent, when);
+  if (order.what == verb::letters_erased) return end_erasing_traces(when.erasure->position, sent);
   if (order.what == verb::expire_outputs)
     return exists() ? outside_of_turn({message, sent, when}, outputs::expire_outputs)
                     : end_if_unborn(sent, when);
@@ -116,6 +121,8 @@ message_handler::answer actor_handler::take_order(const order_text& order, const
   const bool is_from_timer = order.what == verb::expire || order.what == verb::remove;
   if (is_from_timer && end_.is_set(when.now)) return without_effect();
   if (order.what == verb::remove && state_.life == actor_life::forgotten) {
+    // A purge may have removed the message of that timer.
+    if (has_traces_to_erase()) set_traces_timer(sent, when.now);
     if (replies_.empty()) {
       end_.on_forgotten(sent.writes, when.now, when.now);
     } else {
@@ -188,7 +195,9 @@ message_handler::answer actor_handler::forget_by_order(const delivery& message, 
   } catch (const std::exception& e) {
     return of(verdict::failed, e.what());
   }
-  auto out = forget(sent, when);
+  // The command `erase` removes all traces itself, and counts them.
+  auto out = forget(sent, when, /*has_asked=*/false,
+                    when.erasure == nullptr ? std::optional{message.at} : std::nullopt);
   out.retries_unknown = kind_->is_workflow;
   return out;
 }

@@ -321,6 +321,7 @@ message_handler::answer actor_handler::without_handler(request& asked) {
 }
 
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
+  spare_new_letter(dead);
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
   // An actor that cannot start tells no run.
@@ -360,7 +361,10 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
   asked.options.key = key;
   const auto out = only_send(asked, [&](raw_turn& turn) {
-    dead.why == death_reason::rejected ? reply_rejected(turn, why) : turn.reply_error(why);
+    if (dead.why == death_reason::rejected) return reply_rejected(turn, why);
+    const bool has_thrown = !dead.text.empty() && dead.text != recorded_replies::redacted_reason;
+    turn.reply_error(turn.caller(), why, raw_turn::reply_way::now,
+                     has_thrown ? requests::exception_mark::whole : requests::exception_mark::none);
   });
   if (out.what != verdict::done) {
     cancel_reservations(sent);

@@ -61,7 +61,7 @@ message_handler::answer actor_handler::take_remote(const delivery& message, outg
   const auto order = order_text::in(*message.message);
   using verb = order_text::verb;
   if (order && (order->what == verb::refresh || order->what == verb::check_queue_waits ||
-                order->what == verb::check_all_waits ||
+                order->what == verb::check_all_waits || order->what == verb::letters_erased ||
                 (order->what >= verb::put && order->what <= verb::find_family)))
     return take_order(*order, message, sent, when);
   if (!order && is_kind_removed_) return {.what = verdict::pending, .why = {}, .changed = false};

@@ -12,12 +12,13 @@ namespace {
 
 // No client can declare an exchange with this name, so none can send an order.
 constexpr std::string_view order_exchange = "amq.posthorn.actors";
-constexpr std::array<std::string_view, 14> order_types{
+constexpr std::array<std::string_view, 16> order_types{
     "posthorn.forget",          "posthorn.refresh",        "posthorn.expire",
     "posthorn.remove",          "posthorn.expire_keys",    "posthorn.check_queue_waits",
     "posthorn.check_all_waits", "posthorn.continue_check", "posthorn.put",
     "posthorn.migrate",         "posthorn.republish",      "posthorn.find_family",
-    "posthorn.erase",           "posthorn.expire_outputs"};
+    "posthorn.erase",           "posthorn.expire_outputs", "posthorn.erase_traces",
+    "posthorn.letters_erased"};
 
 }  // namespace
 

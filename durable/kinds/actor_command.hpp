@@ -39,6 +39,9 @@ struct order_text {
     find_family = 11,     // reads the parent and the children of a run
     erase = 12,           // forgets the actor, removes its messages, and empties its recorded replies
     expire_outputs = 13,  // A timer sends it when values of an output are too old.
+    // durable/handler/durable_actor_traces.cpp explains these.
+    erase_traces = 14,
+    letters_erased = 15,
   };
   verb what = verb::refresh;
   std::chrono::milliseconds idle_time{0};
@@ -66,7 +69,7 @@ public:
 
   const order_text::verb what;
   std::shared_ptr<state_change> change;    // of `put`
-  std::shared_ptr<actor_erasure> erasure;  // of `find_family` and `erase`
+  std::shared_ptr<actor_erasure> erasure;  // of `find_family`, `erase` and `letters_erased`
 
 private:
   outcome done_;

@@ -23,6 +23,9 @@ class control_hub;
 namespace permits {
 class permit_keeper;
 }
+namespace states {
+class letter_eraser;
+}
 namespace workers {
 class worker_hub;
 }
@@ -33,6 +36,7 @@ class worker_hub;
 [[nodiscard]] permits::permit_keeper& permits_of(const node_context& node) noexcept;
 [[nodiscard]] const std::shared_ptr<crash_log>& crash_log_of(const node_context& node) noexcept;
 [[nodiscard]] failed_attempts& step_failures_of(const node_context& node) noexcept;
+[[nodiscard]] states::letter_eraser& letter_eraser_of(const node_context& node) noexcept;
 [[nodiscard]] const kind_sweeps& sweeps_of(const node_context& node) noexcept;
 [[nodiscard]] reminder_port& reminders_of(const node_context& node) noexcept;
 [[nodiscard]] shared_scheduler& scheduler_of(const node_context& node) noexcept;

@@ -10,6 +10,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/kind_table.hpp"

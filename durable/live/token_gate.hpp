@@ -27,8 +27,6 @@ struct holder_limits {
   static constexpr std::string_view reason = "too many calls or connections of this user: try again later";
 };
 
-// A holder learns nothing about the cause of a failure, which may name other users or the application's code.
-inline constexpr std::string_view hidden_failure = "the call has failed";
 inline constexpr std::string_view not_allowed_reason = "the token does not allow this call";
 inline constexpr std::string_view bad_token_reason = "the token is expired, revoked or not valid here";
 // Returns the body of an error reply as a holder may see it.

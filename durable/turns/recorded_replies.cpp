@@ -13,14 +13,15 @@ namespace posthorn {
 namespace {
 
 // A record is under 'r' and its key. An empty entry under 'e', its expiry and its key orders the records by time.
-constexpr char record_tag = 'r', expiry_tag = 'e';
+// That entry moves to 'x' when the record is emptied.
+constexpr char record_tag = 'r', expiry_tag = 'e', emptied_expiry_tag = 'x';
 constexpr std::size_t expiry_prefix_size = 1 + sizeof(std::uint64_t), expired_at_once_max = 1000;
 // The timer is late by this much, so that one turn erases many records.
 constexpr std::int64_t expiry_slack = 60'000;
 
-std::string expiry_key(std::int64_t at, std::string_view key) {
-  std::string out{expiry_tag};
-  big_endian::append(out, static_cast<std::uint64_t>(at));
+std::string expiry_key(const recorded_reply& record, std::string_view key) {
+  std::string out{record.is_emptied ? emptied_expiry_tag : expiry_tag};
+  big_endian::append(out, static_cast<std::uint64_t>(record.expires_at));
   return out.append(key);
 }
 
@@ -84,6 +85,7 @@ std::optional<recorded_reply> recorded_replies::find(std::string_view key) const
     if (name == "type") out.type = text;
     if (name == "body") out.body = text;
     if (name == "json") out.is_json = as_bool(value).value_or(true);
+    if (name == "emptied") out.is_emptied = true;
     if (const auto* const callers = as_array(value)) {
       for (const auto& one : *callers) {
         if (auto caller = reply_address::parse(as_string(one).value_or("")))
@@ -99,26 +101,33 @@ void recorded_replies::put(std::string_view key, recorded_reply record, atomic_w
   const auto first = first_expiry();
   const auto stored_key = stored_reply_key(entries_, key);
   const bool was_recorded = record.expires_at != 0;
-  if (was_recorded) entries_.set(expiry_key(record.expires_at, stored_key), std::nullopt);
+  if (was_recorded) entries_.set(expiry_key(record, stored_key), std::nullopt);
+  record.is_emptied = false;
   record.expires_at = now + (record.type.empty() ? pending_retention : requests::key_retention).count();
   if (ttl != 0 && !record.type.empty()) record.expires_at = std::min(record.expires_at, now + ttl);
-  field_array waiting;
-  for (const auto& one : record.waiting) waiting.push_back(field_value::of_string(one.text()));
-  std::string encoded;
-  encode_table({{"request", field_value::of_long(static_cast<std::int64_t>(record.request))},
-                {"expires", field_value::of_long(record.expires_at)},
-                {"type", field_value::of_string(std::move(record.type))},
-                {"body", field_value::of_string(std::move(record.body))},
-                {"json", field_value::of_bool(record.is_json)},
-                {"waiting", field_value::of_array(std::move(waiting))}},
-               encoded);
-  const auto table = std::as_bytes(std::span{encoded}).subspan(4);  // without its length
-  entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
-  entries_.set(expiry_key(record.expires_at, stored_key), actor_entries::value{});
+  const auto expires_at = record.expires_at;
+  store(stored_key, std::move(record));
   entries_.commit_turn(to);
   may_first_be_early_ = may_first_be_early_ || was_recorded;
-  if (!first || record.expires_at < *first) knows_first_ = false;
-  if (!first || record.expires_at < *first) set_timer(to, now);
+  if (!first || expires_at < *first) knows_first_ = false;
+  if (!first || expires_at < *first) set_timer(to, now);
+}
+
+void recorded_replies::store(const std::string& stored_key, recorded_reply record) {
+  entries_.set(expiry_key(record, stored_key), actor_entries::value{});
+  field_array waiting;
+  for (const auto& one : record.waiting) waiting.push_back(field_value::of_string(one.text()));
+  field_table fields{{"request", field_value::of_long(static_cast<std::int64_t>(record.request))},
+                     {"expires", field_value::of_long(record.expires_at)},
+                     {"type", field_value::of_string(std::move(record.type))},
+                     {"body", field_value::of_string(std::move(record.body))},
+                     {"json", field_value::of_bool(record.is_json)},
+                     {"waiting", field_value::of_array(std::move(waiting))}};
+  if (record.is_emptied) fields.add("emptied", field_value::of_bool(true));
+  std::string encoded;
+  encode_table(fields, encoded);
+  const auto table = std::as_bytes(std::span{encoded}).subspan(4);  // without its length
+  entries_.set(record_tag + stored_key, actor_entries::value{table.begin(), table.end()});
 }
 
 bool recorded_replies::erase(std::string_view key, atomic_writes& to) {
@@ -126,7 +135,7 @@ bool recorded_replies::erase(std::string_view key, atomic_writes& to) {
   if (!record || record->expires_at == 0) return false;
   const auto stored_key = stored_reply_key(entries_, key);
   entries_.set(record_tag + stored_key, std::nullopt);
-  entries_.set(expiry_key(record->expires_at, stored_key), std::nullopt);
+  entries_.set(expiry_key(*record, stored_key), std::nullopt);
   entries_.commit_turn(to);
   if (std::exchange(may_first_be_early_, false) || record->expires_at == first_expiry()) knows_first_ = false;
   if (!empty()) return true;
@@ -138,10 +147,12 @@ bool recorded_replies::erase(std::string_view key, atomic_writes& to) {
 }
 
 void recorded_replies::erase_expired(atomic_writes& to, std::int64_t now) {
-  for (auto& one : entries_.page({expiry_tag}, {}, expired_at_once_max)) {
-    if (expiry_in(one) > now) break;
-    entries_.set(record_tag + one.key.substr(expiry_prefix_size), std::nullopt);
-    entries_.set(std::move(one.key), std::nullopt);
+  for (const char tag : {expiry_tag, emptied_expiry_tag}) {
+    for (auto& one : entries_.page({tag}, {}, expired_at_once_max)) {
+      if (expiry_in(one) > now) break;
+      entries_.set(record_tag + one.key.substr(expiry_prefix_size), std::nullopt);
+      entries_.set(std::move(one.key), std::nullopt);
+    }
   }
   knows_first_ = false;
   entries_.commit_turn(to);
@@ -169,6 +180,31 @@ std::vector<recorded_reply> recorded_replies::redact(std::string& position, atom
   return out;
 }
 
+bool recorded_replies::erase_contents(std::int64_t until, atomic_writes& to) {
+  if (empty()) return false;
+  const auto page = entries_.page({expiry_tag}, {}, expired_at_once_max);
+  bool has_emptied = false;
+  for (const auto& one : page) {
+    if (expiry_in(one) > until) break;
+    const auto stored_key = one.key.substr(expiry_prefix_size);
+    auto record = find(stored_key);
+    // A line of the state may have the same key, and has no expiry time here.
+    if (!record || record->type.empty() || record->expires_at == 0) continue;
+    // This type has no content, but may have the numbers of a sender.
+    if (record->type != requests::done_type) {
+      record->type = error_reply_type;
+      record->body = '"' + std::string{forgotten_reason} + '"';
+      record->is_json = true;
+    }
+    record->request = 0;  // The hash would let a reader of the disk test guesses of the request's body.
+    record->is_emptied = has_emptied = true;
+    entries_.set(one.key, std::nullopt);
+    store(stored_key, std::move(*record));
+  }
+  entries_.commit_turn(to);
+  return has_emptied && page.size() == expired_at_once_max && expiry_in(page.back()) <= until;
+}
+
 void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
   const auto first = first_expiry();
   if (!first) return;
@@ -179,8 +215,12 @@ void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {
 
 std::optional<std::int64_t> recorded_replies::first_expiry() const {
   if (std::exchange(knows_first_, true)) return first_;
-  const auto first = entries_.page({expiry_tag}, {}, 1);
-  return first_ = first.empty() ? std::nullopt : std::optional{expiry_in(first.front())};
+  first_.reset();
+  for (const char tag : {expiry_tag, emptied_expiry_tag}) {
+    for (const auto& one : entries_.page({tag}, {}, 1))
+      first_ = std::min(first_.value_or(INT64_MAX), expiry_in(one));
+  }
+  return first_;
 }
 
 bool is_known_conflict(node_context& node, const envelope& message) {

@@ -1,5 +1,5 @@
 // The replies that one actor has given to requests with an idempotency key, and the callers who still wait for
-// one. They are entries of the actor, so they change with its turns, but they outlive `forget`.
+// one. They are entries of the actor, so they change with its turns, but their keys outlive `forget`.
 //
 // Threads   the actor's. Times are by the node's clock for durations, in milliseconds.
 #pragma once
@@ -29,6 +29,7 @@ struct recorded_reply {
   bool is_json = true;
   std::vector<reply_address> waiting{};
   std::int64_t expires_at = 0;
+  bool is_emptied = false;  // by `erase_contents`
 
   [[nodiscard]] static recorded_reply of(const recent_replies::reply& line);
   [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
@@ -45,6 +46,8 @@ public:
   static constexpr std::string_view timer_name = "posthorn.keys";
   static constexpr std::string_view redacted_reason =
       "the actor was forgotten with all traces, so this request has no reply, and does not run again";
+  static constexpr std::string_view forgotten_reason =
+      "the actor was forgotten, so this request has no reply, and does not run again";
   // A request may wait this long for its deferred reply.
   static constexpr std::chrono::milliseconds pending_retention = std::chrono::days{30};
 
@@ -63,11 +66,15 @@ public:
   // Replaces a batch of replies with an error, and advances `position`, which is empty before the first batch and after the
   // last. Returns the records as they were, without their bodies.
   std::vector<recorded_reply> redact(std::string& position, atomic_writes& to, std::int64_t now);
+  // Erases the content of a batch of replies that expire up to `until`. Their keys stay, and so do requests that have no reply
+  // yet. It handles each reply once, however often it is called. Returns true if more may be left.
+  [[nodiscard]] bool erase_contents(std::int64_t until, atomic_writes& to);
   // Sets the timer again, after all timers of the actor were cancelled.
   void set_timer(atomic_writes& to, std::int64_t now) const;
   [[nodiscard]] bool empty() const { return !first_expiry(); }
 
 private:
+  void store(const std::string& stored_key, recorded_reply record);
   [[nodiscard]] std::optional<std::int64_t> first_expiry() const;
 
   actor_entries& entries_;

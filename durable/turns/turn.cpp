@@ -4,6 +4,7 @@
 #include "base/json_parse.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
+#include "durable/state/actor_erasure.hpp"
 #include "durable/timers/forget_timer.hpp"
 #include "durable/turns/recorded_replies.hpp"
 #include "mailbox/message/properties.hpp"
@@ -21,7 +22,7 @@ void check_name(std::string_view name, const char* what) {
     throw turn_error{std::string{what} +
                      " needs a name, which is used to reset and cancel it: it must not be empty"};
   }
-  if (name == forget_timer::name || name == recorded_replies::timer_name)
+  if (name == forget_timer::name || name == recorded_replies::timer_name || name == actor_erasure::timer_name)
     throw turn_error{"the name '" + std::string{name} + "' is reserved: choose another"};
   if (name.size() > timer_name_size_max) {
     throw turn_error{std::string{what} + " has a name of " + std::to_string(name.size()) +

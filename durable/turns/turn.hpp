@@ -186,11 +186,13 @@ public:
   virtual void reply_raw(const reply_address& caller, const typed_message& m, reply_way way) = 0;
   // Replies with one of the types in broker/interfaces/requests.hpp, whose body is an empty object.
   void reply_status(const reply_address& caller, std::string_view type, reply_way way);
-  void reply_error(const reply_address& caller, std::string_view why, reply_way way);
+  void reply_error(const reply_address& caller, std::string_view why, reply_way way,
+                   requests::exception_mark mark = {});
   // Like `reply_error`, for a text that the application has written for its caller. The holder of a call token sees no other.
   void reply_rejection(const reply_address& caller, std::string_view why, reply_way way);
   // Like `reply_rejection`, but tells the step of a workflow that its request has had no effect.
-  void reply_refusal(const reply_address& caller, std::string_view why, reply_way way);
+  void reply_refusal(const reply_address& caller, std::string_view why, reply_way way,
+                     requests::exception_mark mark = {});
   // Marks the error replies of this turn: they say that the actor does not exist.
   void mark_not_found() noexcept { is_not_found_ = true; }
   // A question in JSON is answered in JSON.

@@ -3,6 +3,7 @@
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_table.hpp"
@@ -35,6 +36,19 @@ std::string rejection_body(const envelope& request, const reply_address& caller,
           : caller.correlation.find(requests::private_key_prefix) != std::string::npos)
     text += requests::rejection_mark;
   return text;
+}
+
+std::string marked_error_body(std::string_view why, requests::exception_mark mark) {
+  auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+  if (mark != requests::exception_mark::none) text += static_cast<char>(mark);
+  return text;
+}
+
+// Returns false for an actor, and for the mailbox of a client in this process. A queue of such a name takes precedence.
+bool leads_to_client(const topology& where, std::string_view address) {
+  const auto* const queue = where.find_queue(address);
+  if (queue != nullptr) return !(*queue)->of_actor;
+  return address.starts_with("amq.") || address.find('/') == std::string_view::npos;
 }
 
 }  // namespace
@@ -157,6 +171,8 @@ bool node_turn::reply_to_recorded(const reply_address& own, const typed_message&
 }
 
 void node_turn::send_reply(envelope_ptr message, std::string_view to) {
+  if (quotes_exception(*message) && leads_to_client(p_.where, to)) [[unlikely]]
+    message = hide_failure(std::move(message), p_.name);
   if (auto direct = is_name_of_client(to) ? nullptr : p_.node.answers.load();
       direct && direct->is_address(to)) {
     p_.sent.answers.push_back(std::move(message));
@@ -171,8 +187,9 @@ void raw_turn::reply_status(const reply_address& caller, std::string_view type, 
   reply_raw(caller, {std::string{type}, std::as_bytes(std::span{body}), body_format::json}, way);
 }
 
-void raw_turn::reply_error(const reply_address& caller, std::string_view why, reply_way way) {
-  const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+void raw_turn::reply_error(const reply_address& caller, std::string_view why, reply_way way,
+                           requests::exception_mark mark) {
+  const auto text = marked_error_body(why, is_not_found_ ? requests::exception_mark::none : mark);
   reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
 }
 
@@ -181,10 +198,12 @@ void raw_turn::reply_rejection(const reply_address& caller, std::string_view why
   reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
 }
 
-void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way) {
+void raw_turn::reply_refusal(const reply_address& caller, std::string_view why, reply_way way,
+                             requests::exception_mark mark) {
   if ((way == reply_way::now && !context().key.empty()) || !requests::is_step(caller.to, caller.correlation))
-    return reply_rejection(caller, why, way);
-  const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
+    return mark == requests::exception_mark::none ? reply_rejection(caller, why, way)
+                                                  : reply_error(caller, why, way, mark);
+  const auto text = marked_error_body(why, mark);
   const field_table headers{{std::string{requests::refused_header}, field_value::of_bool(true)}};
   post_raw(caller.to, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json},
            {.correlation = caller.correlation, .headers = &headers}, /*must_exist=*/false);

@@ -4,6 +4,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
@@ -203,10 +204,27 @@ void run_turn::tell_callers() {
 }
 
 void run_turn::tell(const reply_address& caller, raw_turn::reply_way how) {
-  if (run_.state != run_state::completed)
-    return turn_.reply_error(
-        caller, run_.warning.empty() ? run_.failure : joined_reason(run_.failure, "; " + run_.warning), how);
-  reply_with(caller, run_.result, how);
+  if (run_.state == run_state::completed) return reply_with(caller, run_.result, how);
+  const auto why = run_.warning.empty() ? run_.failure : joined_reason(run_.failure, "; " + run_.warning);
+  turn_.reply_error(caller, why, how, find_exception(why));
+}
+
+requests::exception_mark run_turn::find_exception(std::string_view reason) const {
+  // A reason may have only the start of a step's error.
+  constexpr std::size_t compared_size_max = 60;
+  auto out = requests::exception_mark::none;
+  const auto entries = history_.read();
+  for (const auto& step : states_of(entries)) {
+    if (step.end == nullptr || step.end->outcome.end != step_end::failed) continue;
+    const auto& how = step.end->outcome;
+    const bool has_attempts = step.start->spec.is_function() || step.start->spec.kind == step_kind::call;
+    if (!how.is_exception && (!has_attempts || how.is_refusal || how.is_handled)) continue;
+    const auto text = without_details(how.reason).substr(size_of_error_info(how.reason), compared_size_max);
+    const auto at = reason.find(text);
+    if (at < without_details(reason).size() && !text.empty()) return requests::exception_mark::whole;
+    if (at != std::string_view::npos) out = requests::exception_mark::details;
+  }
+  return out;
 }
 
 // --- cancelling, skipping and terminating ---

@@ -175,6 +175,7 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setIsRefusal(entry.outcome.is_refusal);
     out.setIsRepeat(is_end ? entry.outcome.is_repeat : entry.spec.is_repeat);
     out.setIsHandled(entry.outcome.is_handled);
+    out.setIsException(entry.outcome.is_exception);
     out.setIsClosing(entry.is_closing);
     out.setResumesLosers(entry.resumes_losers);
     out.setIsUnfinished(entry.is_unfinished);
@@ -218,7 +219,8 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
                        text_string(in.getText()),
                        in.getIsRefusal(),
                        in.getIsRepeat(),
-                       in.getIsHandled()};
+                       in.getIsHandled(),
+                       in.getIsException()};
     } else {
       entry.spec = {static_cast<step_kind>(in.getKind()),
                     text_string(in.getName()),

@@ -66,7 +66,7 @@ void run_turn::send_answer(const step_spec& answer) {
   if (text.empty()) return;
   const auto caller = reply_address::parse(text).value();
   if (answer.refusal.empty()) return reply_with(caller, answer.input, raw_turn::reply_way::deferred);
-  turn_.reply_refusal(caller, answer.refusal, raw_turn::reply_way::deferred);
+  turn_.reply_refusal(caller, answer.refusal, raw_turn::reply_way::deferred, find_exception(answer.refusal));
 }
 
 void run_turn::fail_unanswered(std::string_view event) {

@@ -4,6 +4,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
@@ -317,8 +318,11 @@ step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
   if (type == requests::due_type) return outcome_at_deadline(spec);
   if (type == error_reply_type) {
     const auto given = requests::options::of(reply.properties());
-    return {step_end::failed, nullptr, error_in(reply), given.is_refused || given.is_refused_repeat,
-            given.is_refused_repeat};
+    return {.end = step_end::failed,
+            .reason = error_in(reply),
+            .is_refusal = given.is_refused || given.is_refused_repeat,
+            .is_repeat = given.is_refused_repeat,
+            .is_exception = quotes_exception(reply)};
   }
   if (turn_.context().kind.reads_only_json() && spec.kind != step_kind::compensate &&
       type != requests::done_type) {

@@ -198,6 +198,8 @@ private:
   // Returns why a failed or cancelled run must keep its history for a late undo, or an empty text.
   [[nodiscard]] std::string undo_in_doubt() const;
   void end(run_state how);
+  // The code passes the errors of its steps on as text, so this looks for their texts in a reason.
+  [[nodiscard]] requests::exception_mark find_exception(std::string_view reason) const;
   void tell_callers();
   void tell(const reply_address& caller, raw_turn::reply_way way);
   void retry(run_restart how);

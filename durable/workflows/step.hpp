@@ -176,9 +176,10 @@ struct step_outcome {
   step_end end = step_end::done;
   value_ptr result{};
   std::string reason{};
-  bool is_refusal = false;  // The receiver has refused the request.
-  bool is_repeat = false;   // Before that refusal, another attempt may have had its effect.
-  bool is_handled = false;  // The receiver has succeeded, but its reply is missing or unusable.
+  bool is_refusal = false;    // The receiver has refused the request.
+  bool is_repeat = false;     // Before that refusal, another attempt may have had its effect.
+  bool is_handled = false;    // The receiver has succeeded, but its reply is missing or unusable.
+  bool is_exception = false;  // The receiver's error reply quotes an exception.
 
   [[nodiscard]] bool proves_effect() const noexcept { return end == step_end::done || is_handled; }
 };

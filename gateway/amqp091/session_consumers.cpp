@@ -206,7 +206,8 @@ void session::on_fetched(channel& c, const request& r, const fetched& answer) {
   const auto properties = gateway::properties_for(holder, d, changed);
   look_at_headers(holder, d, properties.size());
   const auto remaining = static_cast<std::uint32_t>(std::min<std::uint64_t>(answer.remaining, UINT32_MAX));
-  const auto& m = *d.message;
+  const auto shown = core_.shown_to_user(d);
+  const auto& m = *shown.message;
   encode_with_content(c.number,
                       method::basic_get_ok{tag, d.redelivered, m.exchange(), m.routing_key(), remaining},
                       properties, m.body(), terms_.frame_max, out_);

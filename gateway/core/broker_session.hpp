@@ -266,6 +266,8 @@ public:
   consumer_id consume_replies(session_channel& c, std::string tag, bool uses_credit = false);
   // Ends it, and drops the replies that are on their way.
   void stop_replies(session_channel& c);
+  // Returns a delivery as this user may see it: see broker/publishing/hidden_failures.hpp.
+  [[nodiscard]] delivery shown_to_user(delivery what) const;
   // Counts and traces a message that the holder at `index` has fetched, and returns its tag.
   std::uint64_t enter_fetched(session_channel& c, std::uint32_t index, const delivery& what);
   // Counts and traces a delivery that came from no queue. Traces and the flow map show `source` as its queue.

@@ -1,5 +1,6 @@
 // A session's consumers, the deliveries to them, and the client's answers.
 #include "base/fault_injection.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "broker/queues/clients/consumer_selection.hpp"
 #include "broker/queues/reservations/link_parcels.hpp"
 #include "gateway/core/session_activity.hpp"
@@ -344,7 +345,11 @@ void broker_session::send_deliveries(const std::vector<delivery>& all) {
     if (is_watched || d.message->trace_mark() != 0) [[unlikely]]
       trace_delivery(c, *holder, d);
     a.traffic.owe_credit(*holder, d.message->footprint());
-    encoder.on_delivery(c, *holder, d, tag);
+    if (has_hidden_failure(*d.message)) [[unlikely]] {
+      encoder.on_delivery(c, *holder, shown_to_user(d), tag);
+    } else {
+      encoder.on_delivery(c, *holder, d, tag);
+    }
     ++count;
   }
   connection_.served().deliveries->inc(count);
@@ -359,6 +364,12 @@ void broker_session::trace_delivery(const session_channel& c, const channel_hold
     copy_delivery_to_firehose(client, c.number, what, holder.queue->name);
   if (node_.flows.is_on()) active_->path.flow().on_delivered(holder.queue);
   node_.tracer.on_delivered(what, holder.queue->name, connection_.peer(), !holder.no_ack);
+}
+
+delivery broker_session::shown_to_user(delivery what) const {
+  what.message =
+      show_failure(node_, std::move(what.message), permissions().who(), permissions()->permissions());
+  return what;
 }
 
 std::uint64_t broker_session::enter_fetched(session_channel& c, std::uint32_t index, const delivery& what) {

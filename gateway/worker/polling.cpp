@@ -1,5 +1,6 @@
 #include "gateway/worker/polling.hpp"
 
+#include "broker/publishing/hidden_failures.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "gateway/worker/effect_rights.hpp"
@@ -65,7 +66,13 @@ void polling::write_waiting() {
     const auto ended = open_.extract(id);
     size_ -= ended.mapped().size;
     // The user may have lost the right while the poll was open.
-    if (check_rights(id, ended.mapped())) out_.send(live::poll_reply_item(id, *ended.mapped().answer));
+    if (!check_rights(id, ended.mapped())) continue;
+    auto answer = *ended.mapped().answer;
+    const auto& may = client_.session().permissions();
+    answer.reply =
+        show_failure(client_.server().node.context(), hide_failure(answer.reply, ended.mapped().actor),
+                     may.who(), may->permissions());
+    out_.send(live::poll_reply_item(id, answer));
   }
   answered_.erase(answered_.begin(), answered_.begin() + static_cast<std::ptrdiff_t>(count));
 }

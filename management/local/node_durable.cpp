@@ -5,6 +5,7 @@
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/telemetry/metrics_text.hpp"
 #include "durable/actor_registry.hpp"
@@ -159,7 +160,13 @@ http::typed_json in_words(const node_context& node, const actor_kind* kind, cons
   const auto body = message->body();
   if (text_property(message->properties(), property::content_type) != "application/json")
     return in_words(node, kind, type, body);
-  return {type, {reinterpret_cast<const char*>(body.data()), body.size()}};
+  http::typed_json out{type, {reinterpret_cast<const char*>(body.data()), body.size()}};
+  if (has_hidden_failure(*message)) {
+    out.json_for_user = [&node, message](const user& who, const vhost_permissions& may) {
+      return in_words(node, nullptr, show_failure(node, message, &who, may)).json;
+    };
+  }
+  return out;
 }
 
 // Returns true for an object without nesting, escapes, fractions or repeated names. The decoder accepts it if
@@ -506,9 +513,10 @@ std::shared_ptr<const void> node_durable::start_poll(
   const auto number = ++polls_->last_number;
   polls_->listeners.emplace(number, std::move(then));
   held.unlock();
-  auto handle =
-      node->actors->watches().start(std::move(asked), [node, polls = polls_, number](const auto& answer) {
-        const auto reply = in_words(*node, nullptr, answer->reply);
+  const auto actor = asked.actor;
+  auto handle = node->actors->watches().start(
+      std::move(asked), [node, polls = polls_, number, actor](const auto& answer) {
+        const auto reply = in_words(*node, nullptr, hide_failure(answer->reply, actor));
         const std::lock_guard guard{polls->mutex};
         if (const auto listener = polls->listeners.extract(number)) listener.mapped()(*answer, reply);
       });

@@ -42,6 +42,8 @@ struct poll_answer;
 namespace workers {
 class worker_hub;
 }
+struct user;
+class vhost_permissions;
 }  // namespace posthorn
 
 namespace posthorn::http {
@@ -51,6 +53,12 @@ struct typed_json {
   std::string type;
   std::string json;                          // empty if this program cannot decode it
   error_detail detail = error_detail::none;  // of an error reply
+  // It is set if `json` hides an exception, and returns the JSON for a user: see broker/publishing/hidden_failures.hpp.
+  std::function<std::string(const user&, const vhost_permissions&)> json_for_user{};
+
+  [[nodiscard]] typed_json shown_to(const user& who, const vhost_permissions& may) const {
+    return {type, json_for_user ? json_for_user(who, may) : json, detail};
+  }
 };
 
 struct kind_summary {

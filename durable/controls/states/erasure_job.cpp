@@ -94,8 +94,7 @@ private:
     tasks_.push_back({leader, std::move(request)});
   }
 
-  [[nodiscard]] node_number leader_of(group_id group, const std::string& name) const {
-    const auto leader = node_.others == nullptr ? node_.number : node_.groups->leader_of(group);
+  [[nodiscard]] static node_number required(std::optional<node_number> leader, const std::string& name) {
     if (!leader) throw call_failure{failure_kind::unavailable, in_quotes(name) + " has no leader: try again"};
     return *leader;
   }
@@ -107,8 +106,9 @@ private:
       add_task(leader, step, {{"items", std::exchange(by_leader[leader], {})}});
     };
     for (const auto& name : actors) {
-      const auto leader =
-          leader_of(node_.others == nullptr ? group_id{} : access->group_of_actor(name), name);
+      const auto leader = node_.others == nullptr
+                              ? node_.number
+                              : required(node_.groups->leader_of(access->group_of_actor(name)), name);
       json::object item{{"name", name_for_json(name)}};
       if (const auto own = parents_.find(name); own != parents_.end() && parents_.contains(own->second))
         item["parent"] = name_for_json(own->second);
@@ -132,8 +132,7 @@ private:
 
   void ask_queue(const char* step, const queue_definition& queue, json::object fields) {
     fields["queue"] = queue.name;
-    const bool has_owner = node_.others != nullptr && queue.group == group_id{};
-    add_task(has_owner ? home_of(queue.id) : leader_of(queue.group, queue.name), step, fields);
+    add_task(required(leader_of_queue(node_, queue), queue.name), step, fields);
   }
 
   [[nodiscard]] std::shared_ptr<vhost_port> vhost() const {

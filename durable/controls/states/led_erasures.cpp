@@ -16,9 +16,10 @@
 #include "durable/kinds/stored_actors.hpp"
 #include "durable/state/actor_erasure.hpp"
 #include "durable/state/actor_line.hpp"
+#include "mailbox/message/properties.hpp"
 
+#include <map>
 #include <mutex>
-#include <set>
 
 namespace posthorn::states {
 
@@ -195,7 +196,25 @@ public:
       : prefix_{name_from_json(text_at(request, "prefix"))},
         after_{name_from_json(text_at(request, "after"))} {
     if (!prefix_.empty()) return;
-    for (const auto& one : request.at("names").as_array()) names_.insert(name_from_json(one.as_string()));
+    const auto& names = request.at("names").as_array();
+    const auto* const spared = part(request, "spared").if_array();
+    for (std::size_t index = 0; index < names.size(); ++index) {
+      auto& id = names_[name_from_json(names[index].as_string())];
+      if (spared != nullptr) id = std::string{spared->at(index).as_string()};
+    }
+  }
+
+  // Returns true for a dead letter of the fresh actor: see letter_eraser.hpp.
+  [[nodiscard]] bool spares(const std::string& actor, const envelope& letter) const {
+    const auto headers = decode_table(headers_of(letter.properties()));
+    const auto* const id = headers ? headers->find(actor_erasure::spared_header) : nullptr;
+    return id != nullptr && as_string(*id) == names_.at(actor);
+  }
+  // Lists an actor whose letter a consumer holds. Returns false if the request has to fail instead.
+  bool note_held(const std::string& actor) {
+    if (names_.at(actor).empty()) return false;
+    found_.emplace_back(name_for_json(actor));
+    return true;
   }
 
   // Returns true if this actor's message has to be removed.
@@ -208,7 +227,7 @@ public:
 
 private:
   std::string prefix_, after_;
-  std::set<std::string> names_;
+  std::map<std::string, std::string> names_;  // with the id of the erasure, or an empty text for all traces
   json::array found_;
 };
 
@@ -231,9 +250,13 @@ void remove_dead_letters(const vhost_port& vhost, const json::object& request, c
     if (!seen) return done(seen.error());
     take_messages leaving;
     for (const auto& one : seen->page.messages) {
-      if (!filter.removes(last_queue_of(*one.message).value_or(""))) continue;
-      if (!one.waits()) return done(held);
-      leaving.picks.push_back({one.at});
+      const auto actor = last_queue_of(*one.message).value_or("");
+      if (!filter.removes(actor) || filter.spares(actor, *one.message)) continue;
+      if (one.waits()) {
+        leaving.picks.push_back({one.at});
+      } else if (!filter.note_held(actor)) {
+        return done(held);
+      }
     }
     auto out = filter.answer();
     if (const auto next = seen->page.next) out["next"] = json::object{{"from", next->value}};

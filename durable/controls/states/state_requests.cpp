@@ -11,6 +11,7 @@
 #include "durable/controls/states/led_changes.hpp"
 #include "durable/controls/states/led_erasures.hpp"
 #include "durable/controls/states/led_states.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>
 
@@ -146,6 +147,11 @@ void on_reader(node_context& node, std::function<void()> work, const answer_hand
     }
     open->dec();
   });
+}
+
+std::optional<node_number> leader_of_queue(const node_context& node, const queue_definition& queue) {
+  if (node.others == nullptr) return node.number;
+  return queue.group == group_id{} ? home_of(queue.id) : node.groups->leader_of(queue.group);
 }
 
 void ask_leader(node_context& node, node_number leader, json::object request, const answer_handler& done) {

@@ -12,13 +12,15 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace posthorn {
 struct node_context;
-}
+struct queue_definition;
+}  // namespace posthorn
 
 namespace posthorn::states {
 
@@ -33,6 +35,9 @@ using answer_handler = std::function<void(result<boost::json::object>)>;
 // Runs `work` on a reader thread. It calls `done` if `work` throws, or if too much waits there.
 void on_reader(node_context& node, std::function<void()> work, const answer_handler& done);
 
+// Returns the node that runs a queue, or nullopt if it has no leader.
+[[nodiscard]] std::optional<node_number> leader_of_queue(const node_context& node,
+                                                         const queue_definition& queue);
 // The first field of a request is "states", with "scan" (led_states.hpp) or "change" (led_changes.hpp).
 void ask_leader(node_context& node, node_number leader, boost::json::object request,
                 const answer_handler& done);

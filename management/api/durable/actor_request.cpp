@@ -72,6 +72,8 @@ actor_request::actor_request(const call& asked, std::string actor, typed_json me
                                                                                    std::move(message.json),
                                                                                    true} {
   order_.external = asked.external;
+  if (!asked.holder) who_ = asked.who;
+  permissions_ = asked.permissions("/");
   order_.user_text =
       asked.holder ? asked.holder->user_text : user_text_of(asked.who->name, asked.external.get());
   account_ = asked.holder ? asked.holder->account : asked.account();
@@ -168,7 +170,10 @@ void actor_request::ask(std::chrono::milliseconds within, reply_taker take, cons
 
 void actor_request::await_reply(std::chrono::milliseconds within, reply_taker take,
                                 const responder& answer) const {
-  const auto address = actors_->await_answer(within, std::move(take));
+  const auto address = actors_->await_answer(within, [who = who_, may = permissions_, then = std::move(take)](
+                                                         const std::optional<typed_json>& reply) {
+    reply && reply->json_for_user&& who ? then(reply->shown_to(*who, *may)) : then(reply);
+  });
   if (!address) return answer(error_response(address.error()));
   auto message = *this;
   message.order_.properties.reply_to = *address;
@@ -186,7 +191,12 @@ void actor_request::start_call(const call_terms& terms,
     out.waits_for = terms.is_key_generated ? actor_call::end::confirm : actor_call::end::status;
     out.within = conflict_wait;
   }
-  actors_->start_call(std::move(out), std::move(done));
+  actors_->start_call(std::move(out), [who = std::move(who_), may = std::move(permissions_),
+                                       then = std::move(done)](const durable_view::call_result& how) {
+    const auto* const reply = std::get_if<std::optional<typed_json>>(&how);
+    if (reply == nullptr || !*reply || !(*reply)->json_for_user || !who) return then(how);
+    then(std::optional{(*reply)->shown_to(*who, *may)});
+  });
 }
 
 }  // namespace posthorn::http

@@ -77,6 +77,8 @@ private:
   response (*refuse_)(const refusal&);
   publish_order order_;
   std::string account_;
+  std::shared_ptr<const user> who_;  // null for the holder of a call token
+  vhost_permissions_ptr permissions_;
 };
 
 }  // namespace posthorn::http

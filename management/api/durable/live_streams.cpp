@@ -74,27 +74,31 @@ public:
   // `EventSource` then reconnects, and may reach a better node.
   [[nodiscard]] bool may_continue() const override { return cut_off_because(node_).empty() && is_allowed(); }
 
-  [[nodiscard]] bool is_allowed() const {
+  [[nodiscard]] bool is_allowed() const { return allowed_caller().has_value(); }
+
+private:
+  // Returns the user with its current rights, or nullopt if those no longer allow the poll.
+  [[nodiscard]] std::optional<control::caller> allowed_caller() const {
     const auto access = node_.administration.access();
-    if (!access || (holder_ && !node_.durable->tokens()->is_valid(*holder_))) return false;
-    if (external_ && external_->is_expired(std::chrono::system_clock::now())) return false;
+    if (!access || (holder_ && !node_.durable->tokens()->is_valid(*holder_))) return std::nullopt;
+    if (external_ && external_->is_expired(std::chrono::system_clock::now())) return std::nullopt;
     const auto who =
         uses_registry(external_.get()) ? find_caller(access->users(), user_) : external_->as_user();
-    if (!who) return false;
+    if (!who) return std::nullopt;
     const request none;
     const call now{.node = node_, .request = none, .who = who, .access = access, .external = external_};
     const control::caller by{who, now.permissions("/")};
     const auto kind = poll_.actor.substr(0, poll_.actor.find('/'));
     if (holder_ && poll_.what == live::poll::verb::watch &&
         !node_.durable->tokens()->accepts_issuer(kind, holder_->token.issuer))
-      return false;
+      return std::nullopt;
     const bool is_served = access->service_of_kind(kind) != nullptr;
-    return (is_served ? may_write_actor(*by.permissions, poll_.actor)
-                      : by.permissions->allows(permission::write, poll_.actor)) ||
-           (poll_.what != live::poll::verb::watch && by.may(permission::read, poll_.actor));
+    const bool may_poll = (is_served ? may_write_actor(*by.permissions, poll_.actor)
+                                     : by.permissions->allows(permission::write, poll_.actor)) ||
+                          (poll_.what != live::poll::verb::watch && by.may(permission::read, poll_.actor));
+    return may_poll ? std::optional{by} : std::nullopt;
   }
 
-private:
   struct news {
     std::string text{};
     bool is_last = false;
@@ -133,7 +137,8 @@ private:
     const auto failed = [this](response why) {
       return news{.failure = holder_ ? response_for_holder(std::move(why)) : std::move(why)};
     };
-    if (!is_allowed()) return failed(error_response(403, "the user may not read this any more"));
+    const auto by = allowed_caller();
+    if (!by) return failed(error_response(403, "the user may not read this any more"));
     if (answer.failure)
       return failed(error_response(statuses.at(static_cast<std::size_t>(answer.failure->kind)),
                                    answer.failure->what()));
@@ -141,8 +146,10 @@ private:
     poll_.after = answer.cursor;
     if (answer.is_stale) return {sent_event("stale", {}, "null")};
     if (reply.type == error_reply_type)
-      return failed(response_of_error(
-          422, {reply.type, holder_ ? live::error_for_holder(reply.json) : reply.json}, "failed"));
+      return failed(response_of_error(422,
+                                      {reply.type, holder_ ? live::error_for_holder(reply.json)
+                                                           : reply.shown_to(*by->who, *by->permissions).json},
+                                      "failed"));
     if (reply.json.empty())
       return failed(error_response(502, "the reply of the type " + in_quotes(reply.type) + " is not JSON"));
     auto text = sent_event({}, answer.cursor, reply.type == requests::done_type ? "null" : reply.json);

@@ -136,9 +136,10 @@ test('an actor is forgotten with its recorded replies, and a send learns of a co
   await node.call(account, 'anna').add({ cents: 5 }, { key: 'k' });
   await assert.rejects(node.send(account, 'anna').add({ cents: 6 }, { key: 'k' }), { code: 'conflict' });
   assert.equal(await node.actors.forget(account, 'anna'), 1);
-  assert.equal(await node.call(account, 'anna').add({ cents: 5 }, { key: 'k' }), 5);
-  assert.equal(await node.actors.forget(account, 'anna', { allTraces: true }), 0);
-  await assert.rejects(node.call(account, 'anna').add({ cents: 5 }, { key: 'k' }), /forgotten with all traces/);
+  await assert.rejects(node.call(account, 'anna').add({ cents: 5 }, { key: 'k' }), /the actor was forgotten, so/);
+  assert.equal(await node.call(account, 'anna').add({ cents: 5 }, { key: 'l' }), 5);
+  assert.equal(await node.actors.forget(account, 'anna', { allTraces: true }), 1);
+  await assert.rejects(node.call(account, 'anna').add({ cents: 5 }, { key: 'l' }), /forgotten with all traces/);
 });
 
 test('the feed has revisions, republished states and tombstones', async t => {

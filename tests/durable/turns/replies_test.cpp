@@ -1,12 +1,16 @@
 // Requests that always end: replies in a later turn, unwanted replies, failed activities, and idempotency keys.
+#include "access/permissions.hpp"
+#include "access/user.hpp"
 #include "broker/broker.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/properties.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <catch2/generators/catch_generators.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
 
 namespace replies_test {
 
@@ -249,6 +253,129 @@ TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result
     CHECK(digits() == 1);
   }
   CHECK(stored("pay/1") == 0);
+}
+
+struct failing_world : client_world {
+  // Returns the body of the last reply, as a user with this read permission gets it.
+  std::string shown_to_reader_of(const std::string& pattern) {
+    vhost_permissions may{"app", "/"};
+    REQUIRE(may.set(resource_permissions{"", ".*", pattern}).has_value());
+    const user app{};
+    const auto shown = show_failure(node.broker().context(), last, &app, may);
+    CHECK(shown->native().empty());
+    return {reinterpret_cast<const char*>(shown->body().data()), shown->body().size()};
+  }
+};
+
+constexpr auto hidden = R"(q posthorn.error "the call has failed")";
+
+TEST_CASE_METHOD(failing_world, "only a reader gets the text of a handler's exception", "[replies]") {
+  auto kind = durable<Account>("broken");
+  kind.on<Ask>([](turn<Account>&, Ask::Reader) { throw std::runtime_error{"wrong password"}; });
+  kind.on<Fail>([](turn<Account>&, Fail::Reader) {
+    throw retryable_failure{"later (cause: wrong password)", error_info{"busy"}};
+  });
+  kind.delivery_limit(0);
+  node.add(kind);
+  for (int n = 0; n < 2; ++n) {
+    publish("broken/1", "Ask", "{}", "k");
+    node.advance(1s);
+    REQUIRE(next() == hidden);
+    CHECK(shown_to_reader_of("^other/").starts_with(R"x("the call has failed (error id )x"));
+    CHECK(shown_to_reader_of("^broken/") == R"("wrong password")");
+    CHECK(shown_to_reader_of("^broken.dead$") == R"("wrong password")");
+    node.crash_and_restart();
+  }
+  publish("broken/1", "Fail", "{}", "coded");
+  node.advance(1s);
+  REQUIRE(!next().empty());
+  CHECK(shown_to_reader_of("") == R"("error-code=busy | later")");
+  CHECK_THAT(shown_to_reader_of(".*"), ContainsSubstring("wrong password"));
+}
+
+TEST_CASE_METHOD(failing_world, "a run hides the exception of a step or a child, but no rejection",
+                 "[replies]") {
+  node.add(workflow_kind<Deposit, Balance>("child", [](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    co_return co_await w.call<Deposit, Balance>("card", amount(in.getAmount()));
+  }));
+  const bool has_child = GENERATE(false, true);
+  add([has_child](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    const auto given = in.getAmount();
+    if (given == 0) {
+      if (!co_await w.call<Deposit, Balance>("card", amount(-1))) co_return w.fail("try another card");
+    }
+    if (has_child)
+      co_return co_await w.child<Deposit, Balance>("child/" + std::to_string(given), amount(given));
+    co_return co_await w.call<Deposit, Balance>("card", amount(given));
+  });
+  const auto failure = [this](const std::string& given) {
+    publish("run/" + given, "Deposit", R"({"amount":)" + given + '}', "k");
+    node.advance(1min);
+    return next();
+  };
+  REQUIRE(failure("-1") == hidden);
+  CHECK_THAT(shown_to_reader_of("^run/"), ContainsSubstring("the bank is down"));
+  CHECK_THAT(failure("500"), ContainsSubstring("card declined"));
+  CHECK_THAT(failure("0"), ContainsSubstring("try another card"));
+}
+
+// `Ask` forgets the actor.
+struct forgetting_world : client_world {
+  forgetting_world() {
+    node.add(durable<Account>("safe")
+                 .on<Deposit>([](turn<Account>& t, Deposit::Reader m) {
+                   t.state().setBalance(t.state().getBalance() + m.getAmount());
+                   t.reply<Balance>(amount(m.getAmount()));
+                 })
+                 .on<Announce>([](turn<Account>&, Announce::Reader) {})
+                 .on<Fail>([](turn<Account>& t, Fail::Reader) { t.reject("no"); })
+                 .on<Ask>([](turn<Account>& t, Ask::Reader) { t.forget(); }));
+  }
+  // Takes the dead letters, and returns their correlation ids.
+  std::string letters() {
+    std::string out;
+    while (const auto one = node.take("safe.dead")) out += correlation_id_of(one->properties()).value_or("");
+    return out;
+  }
+};
+
+TEST_CASE_METHOD(forgetting_world, "forgetting erases the content of replies, but not their keys",
+                 "[replies][forget]") {
+  publish("safe/1", "Deposit", R"({"amount":7})", "k");
+  publish("safe/1", "Announce", "{}", "silent");
+  publish("safe/1", "Ask", "{}");
+  node.crash_and_restart(20h);
+  while (!next().empty()) continue;
+  publish("safe/1", "Deposit", R"({"amount":7})", "k");
+  CHECK_THAT(next(), ContainsSubstring("the actor was forgotten"));
+  publish("safe/1", "Announce", "{}", "silent");
+  CHECK(next() == "q posthorn.done {}");
+  CHECK(!node.has_state("safe/1"));
+  node.advance(72h);
+  CHECK(stored("safe/1") == 0);
+  CHECK(!node.broker().context().store.read_state("/actors/safe/1").value().has_value());
+}
+
+TEST_CASE_METHOD(forgetting_world,
+                 "forgetting erases only the earlier dead letters of its actor, whatever crashes",
+                 "[replies][forget]") {
+  const auto point = GENERATE(from_range(fault_points));
+  const auto on = GENERATE(1U, 2U, 3U);
+  INFO(point << " " << on);
+  publish("safe/1", "Deposit", R"({"amount":7})");
+  publish("safe/1", "Fail", "{}", "", "old");
+  publish("safe/2", "Fail", "{}", "", "other");
+  node.advance(1s);
+  node.fail_at(point, on);
+  (void)node.send<Ask>("safe/1");
+  node.run();
+  node.crash_and_restart();
+  node.run();
+  const bool is_forgotten = !node.has_state("safe/1");
+  publish("safe/1", "Fail", "{}", "", "new");
+  node.advance(1min);
+  CHECK(letters() == (is_forgotten ? "othernew" : "oldothernew"));
+  CHECK(stored("safe/1") == 0);
 }
 
 TEST_CASE_METHOD(world, "named kinds take setters, and errors name types", "[replies]") {

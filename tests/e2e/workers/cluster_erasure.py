@@ -1,13 +1,19 @@
-"""`actors forget --all-traces` in a cluster: docs/services/actor-features.md#all-traces."""
+"""What forgetting erases in a cluster: docs/services/actor-features.md#forgetting."""
 import pathlib
 from typing import Any
 
 from applications import WITHIN
 from cluster_harness import cluster
-from erasure import SERVICE, check_erasure, files_with_secret, names, start_tree
+from erasure import SERVICE, check_erasure, check_forgetting, files_with_secret, names, start_tree
 from harness import equal, poll, require
 from replicas import wait_whole
 from typescript_sdk import worker
+
+
+def test_forgetting_erases_replies_and_dead_letters(t: Any) -> None:
+    mq1, mq2, mq3 = cluster(t)
+    worker(t, [mq2, mq3], SERVICE)
+    check_forgetting(t, mq2, mq1)
 
 
 def test_any_member_erases_and_a_failover_brings_nothing_back(t: Any) -> None:

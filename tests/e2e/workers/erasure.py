@@ -1,4 +1,4 @@
-"""`actors forget --all-traces`: docs/services/actor-features.md#all-traces."""
+"""What forgetting erases, with and without `--all-traces`: docs/services/actor-features.md#forgetting."""
 import json
 import pathlib
 import shutil
@@ -88,6 +88,47 @@ def check_erasure(t: Any, node: Any, other: Any) -> None:
     equal((dead_letter_count(node), node.api("GET", "bin")), (1, []))
 
 
+def check_forgetting(t: Any, node: Any, other: Any) -> None:
+    client = caller(t, node)
+    for name in ("user/ann", "user/ben", "user/bob"):
+        client.request(name, "set", {"text": SECRET}, key="first")
+        client.tell(name, "unknown", {"text": SECRET})
+    poll("the dead letters have arrived", lambda: dead_letter_count(other) == 3, WITHIN)
+    client.request("user/ann", "leave")
+    other.api("POST", "actors/forget", {"name": "user/ben"})
+    client.tell("user/ann", "unknown", {"text": "later"})
+
+    def letters() -> list[str]:
+        got = request(other, "POST", "/api/queues/%2F/user.dead/get", {"count": 9, "ackmode": "ack_requeue_true", "encoding": "auto"}, GUEST)
+        return sorted(json.loads(each["payload"])["text"] for each in got.body)
+
+    poll("only the letters of other actors and of the fresh one are left", lambda: letters() == ["later", SECRET], WITHIN, 0.3)
+    for name in ("user/ann", "user/ben"):
+        reply = client.call("request", to=name, type="set", body=body({"text": SECRET}), key="first", within=0)
+        require(b"the actor was forgotten, so" in reply["body"], reply)
+        equal(client.request(name, "get"), "")
+    equal(client.request("user/bob", "set", {"text": SECRET}, key="first"), SECRET)
+
+
+def test_forgetting_erases_replies_and_dead_letters(t: Any) -> None:
+    node, _ = shop(t)
+    check_forgetting(t, node, node)
+
+
+def test_forgetting_erases_more_replies_than_one_turn_can(t: Any) -> None:
+    node, _ = shop(t)
+    client = caller(t, node)
+    for number in range(1100):
+        client.start("request", to="user/a", type="set", body=body({"text": SECRET}), key=f"k{number}", within=0)
+    client.request("user/a", "leave")
+
+    def is_erased(number: int) -> bool:
+        return b"was forgotten" in client.call("request", to="user/a", type="set", body=body({"text": SECRET}), key=f"k{number}", within=0)["body"]
+
+    poll("all replies are erased", lambda: all(is_erased(number) for number in range(0, 1100, 7)), WITHIN)
+    equal(client.request("user/a", "get"), "")
+
+
 def start_tree(node: Any, name: str, **more: Any) -> None:
     started = call(node, f"tree/{name}/start?wait=0", {"text": SECRET, **more}, user=GUEST)
     require(started.status in (200, 202), started)
@@ -151,19 +192,19 @@ def test_an_erasure_that_a_kill_has_interrupted_is_repeated(t: Any) -> None:
     wait_backup_clean(t, node)
 
 
-def test_a_prefix_includes_actors_that_were_forgotten_before(t: Any) -> None:
+def test_a_prefix_includes_actors_without_a_state(t: Any) -> None:
     node, running = shop(t)
     client = caller(t, node)
     for number in range(1100):
         client.start("request", to="user/a1", type="set", body=body({"text": SECRET}), key=f"k{number}", within=0)
-    client.request("user/a1", "leave")
+    client.request("user/a1", "get")
     client.tell("user/a2", "unknown")
     client.tell("user/a3", "set", {"text": SECRET}, delay=3_600_000)
     poll("the dead letter has arrived", lambda: dead_letter_count(node) == 1, WITHIN)
     running.terminate()
     waiting = client.start("request", to="user/a4", type="set", body=body({"text": SECRET}), within=0)
     client.tell("user/a4", "get")
-    equal(erase(node, "user/a", "--prefix"), {"forgotten": 0, "messages": 3, "replies": 1100, "dead_letters": 1})
+    equal(erase(node, "user/a", "--prefix"), {"forgotten": 1, "messages": 3, "replies": 1100, "dead_letters": 1})
     require(b"forgotten with all traces" in client.reply(waiting)["body"], "the waiting caller is not told")
     running.start()
     equal(client.request("user/a4", "get"), "")

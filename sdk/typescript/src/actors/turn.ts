@@ -113,7 +113,7 @@ export interface Turn<State = object, Maps = unknown, Replies extends string = n
   stash(): Deferred<never>;
   /** Delivers the stashed messages again, in order and before newer ones. */
   unstash(): void;
-  /** Erases the actor's state, maps and reminders. This turn's reply and messages are still sent. */
+  /** Erases the actor's state, maps, reminders, earlier replies and dead letters. This turn's reply and messages are still sent. */
   forget(): void;
 
   /**

@@ -246,7 +246,10 @@ class Turn(TurnSender):
         self._recorder.record("unstash")
 
     def forget(self) -> None:
-        """Erases the actor's state, maps, outputs and reminders. This turn's reply and messages are still sent."""
+        """Erases the actor's state, maps, outputs, reminders, earlier replies and dead letters.
+
+        This turn's reply and messages are still sent.
+        """
         self._recorder.forget()
 
     def key(self) -> str:
