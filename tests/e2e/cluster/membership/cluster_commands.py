@@ -303,6 +303,7 @@ def test_wrong_settings_of_a_cluster_say_what_to_do(t):
     listen, secret = ("--cluster", node.listen), ("--cluster-secret-file", group.secret_file)
     file = pathlib.Path(t.directory, "file")
     file.write_text("\r\n", encoding="ascii")
+    file.chmod(0o600)
     says(run(*listen), 78, "--cluster-secret-file")
     says(run(*listen, "--cluster-secret-file", file), 78, "is empty")
     says(run(*listen, "--cluster-secret-file", f"{file}.missing"), 78, "No such file", "openssl rand")
