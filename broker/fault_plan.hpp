@@ -19,6 +19,8 @@ struct fault_plan {
   bool split_turn = false;     // state and acknowledgement in one transaction, what was sent in the next
   bool links_drop = false;     // a shovel acknowledges messages that have no route at its destination
   bool limit_erases = false;   // A delivery limit without a dead-letter exchange erases what it stops.
+  bool no_mask = false;        // Policymakers see the passwords of links.
+  bool loud_errors = false;    // A caller who may only write gets the text of an exception.
   std::string crash_at{};      // one of `fault_points`: the process ends there
   unsigned crash_on = 1;       // crash when the point is reached for the nth time, counted from 1
   std::string in_cluster{};    // the name of a defect of replication: docs/services/testing.md

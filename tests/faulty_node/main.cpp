@@ -8,6 +8,8 @@
 //   POSTHORN_FAULT=slow_counts             a queue counts dead letters, and what an earlier lead has left, 0.4 s late
 //   POSTHORN_FAULT=links_drop              a shovel acknowledges messages that have no route at its destination
 //   POSTHORN_FAULT=limit_erases            a delivery limit without a dead-letter exchange erases what it stops
+//   POSTHORN_FAULT=no_mask                 policymakers see the passwords of links
+//   POSTHORN_FAULT=loud_errors             a caller who may only write gets the text of an exception
 //   POSTHORN_FAULT=no_claims               a new leader does not learn which messages clients hold
 //   POSTHORN_FAULT=no_permit               deliveries go out however long they have lain in a socket
 //   POSTHORN_FAULT=standby_ignores_after   changes do not tell a standby which changes of other groups they follow
@@ -37,6 +39,10 @@ int main(int argc, char** argv) {
     faults.links_drop = true;
   } else if (fault == "limit_erases") {
     faults.limit_erases = true;
+  } else if (fault == "no_mask") {
+    faults.no_mask = true;
+  } else if (fault == "loud_errors") {
+    faults.loud_errors = true;
   } else if (fault == "slow_start") {
     faults.slow_start = true;
   } else if (fault == "slow_counts") {
@@ -55,7 +61,8 @@ int main(int argc, char** argv) {
   } else if (!fault.empty()) {
     std::cerr << "faulty_node: POSTHORN_FAULT=" << fault
               << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, slow_counts, "
-                 "links_drop, limit_erases, no_claims, no_permit, crash:POINT:N, exceptions\n";
+                 "links_drop, limit_erases, no_mask, loud_errors, no_claims, no_permit, crash:POINT:N, "
+                 "exceptions\n";
     return 64;
   }
   return posthorn::run_daemon(argc, argv, faults);

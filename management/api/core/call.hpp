@@ -68,6 +68,7 @@ struct node_parts {
   std::uint32_t frame_max = 131072;     // The largest frame that AMQP clients can negotiate; 0 if unlimited.
   oauth_client* oauth = nullptr;        // null: the dashboard has no single sign-on
   const call_routing* calls = nullptr;  // null if calls of actors have no threads of their own
+  bool is_mask_off = false;             // See `fault_plan::no_mask`.
 
   // AMQP sends the properties of a message in one frame, with 20 bytes around them.
   [[nodiscard]] std::size_t properties_size_max() const noexcept {
