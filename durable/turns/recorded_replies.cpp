@@ -190,8 +190,8 @@ bool recorded_replies::erase_contents(std::int64_t until, atomic_writes& to) {
     auto record = find(stored_key);
     // A line of the state may have the same key, and has no expiry time here.
     if (!record || record->type.empty() || record->expires_at == 0) continue;
-    // This type has no content, but may have the numbers of a sender.
-    if (record->type != requests::done_type) {
+    // These have no content. The first type may have the numbers of a sender.
+    if (record->type != requests::done_type && record->body != "null") {
       record->type = error_reply_type;
       record->body = '"' + std::string{forgotten_reason} + '"';
       record->is_json = true;
