@@ -46,9 +46,11 @@ std::string token_as_json(const admin_token& token) {
          '\n';
 }
 
-// If this fails, the file stays private to the node's user.
+// The group gets the token only if it can reach and read the store. If this fails, the file stays private to the node's user.
 void share_with_group_of_store(int file, const std::filesystem::path& directory) {
-  struct stat store {};
+  struct stat folder {
+  }, store{};
+  if (::stat(directory.c_str(), &folder) != 0 || (folder.st_mode & S_IXGRP) == 0) return;
   if (::stat((directory / "data.mdb").c_str(), &store) != 0 || (store.st_mode & S_IRGRP) == 0) return;
   if (::fchown(file, static_cast<uid_t>(-1), store.st_gid) == 0) ::fchmod(file, S_IRUSR | S_IWUSR | S_IRGRP);
 }

@@ -2,6 +2,7 @@
 
 #include "base/master_keys.hpp"
 #include "node/first_start.hpp"
+#include "persist/lmdb/file_system.hpp"
 
 #include <unistd.h>
 
@@ -33,7 +34,7 @@ void report_failure(const settings& chosen, node_log& log, const std::string& te
 
 std::optional<start_failure> prepare_data_directory(const std::filesystem::path& directory) {
   std::error_code failure;
-  std::filesystem::create_directories(directory, failure);
+  make_private_directory(directory, failure);
   if (!failure && !std::filesystem::is_directory(directory, failure) && !failure) {
     failure = std::make_error_code(std::errc::not_a_directory);
   }

@@ -2,6 +2,7 @@
 
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/environment.hpp"
+#include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 #include "persist/store/commit_writer.hpp"
@@ -49,7 +50,7 @@ error with_remedy(error failure, const std::filesystem::path& directory) {
 result<std::unique_ptr<store>> store::open(const store_settings& settings) {
   const auto& directory = settings.directory;
   std::error_code failed;
-  std::filesystem::create_directories(directory, failed);
+  make_private_directory(directory, failed);
   if (failed || !std::filesystem::is_directory(directory)) {
     return refused("cannot use " + directory.string() + " as data directory: " +
                    (failed ? failed.message() : std::string{"it is not a directory"}) +

@@ -49,7 +49,7 @@ result<void> replace_history_file(const std::filesystem::path& path, std::string
   if (std::error_code unknown;
       std::filesystem::space(path.parent_path(), unknown).available < disk_free_min + bytes.size())
     return overloaded("there is too little free disk space");
-  const descriptor file{::open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640)};
+  const descriptor file{::open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (file.get() >= 0 && write_history_bytes(file, bytes) && std::rename(draft.c_str(), path.c_str()) == 0)
     return {};
   auto cause = std::generic_category().message(errno);

@@ -56,7 +56,12 @@ void keep_start(node_context& node, const std::filesystem::path& data_directory)
 }
 
 void leave_last_error(const std::filesystem::path& data_directory, const std::string& what) {
-  std::ofstream{data_directory / last_error_file} << one_line(what) << '\n';
+  using std::filesystem::perms;
+  const auto path = data_directory / last_error_file;
+  std::ofstream out{path};
+  std::error_code ignored;
+  std::filesystem::permissions(path, perms::owner_read | perms::owner_write, ignored);
+  out << one_line(what) << '\n';
 }
 
 }  // namespace posthorn

@@ -3,6 +3,7 @@
 #include "cli/cluster/local_nodes.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "persist/lmdb/directory_lock.hpp"
+#include "persist/lmdb/file_system.hpp"
 
 #include <fcntl.h>
 #include <sys/prctl.h>
@@ -208,7 +209,7 @@ private:
 
 exit_code run_local_cluster(const command_context& context, const local_cluster_plan& plan) {
   std::error_code failure;
-  std::filesystem::create_directories(plan.directory, failure);
+  make_private_directory(plan.directory, failure);
   if (failure)
     return context.fail(refused("cannot create " + plan.directory + ": " + failure.message() +
                                 "; choose another --data-dir"));

@@ -83,7 +83,7 @@ result<std::uint64_t> write_to_file(const backup_options& options,
   const fs::path path{options.to}, aside{options.to + ".copying"};
   std::error_code failed;
   if (fs::exists(path, failed)) return refused(path.string() + " already exists; choose another name");
-  const descriptor file{::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+  const descriptor file{::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   if (file.get() < 0) return from_errno("cannot create " + aside.string());
   auto size = write_archive({options.from, file.get(), path.string(),
                              options.note.empty() ? note_of_now() : options.note, options.rate_mib << 20},
@@ -164,7 +164,7 @@ result<void> write_note(const fs::path& directory, const cluster_copy& copy) {
   auto text = "posthorn backup " + note_of(copy) + '\n';
   for (const auto& gap : copy.gaps) text += printable(gap) + '\n';
   const auto path = directory / note_file;
-  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   if (file.get() < 0) return from_errno("cannot create " + path.string());
   return write_synced(file.get(), std::as_bytes(std::span{text}), path.string());
 }

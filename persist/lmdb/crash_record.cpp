@@ -74,6 +74,9 @@ result<void> write_crash_records(const std::filesystem::path& file, std::vector<
     const auto bytes = encode_crash_records(std::move(records));
     const std::filesystem::path next = file.string() + ".new";
     std::ofstream out{next, std::ios::binary};
+    using std::filesystem::perms;
+    std::error_code ignored;
+    std::filesystem::permissions(next, perms::owner_read | perms::owner_write, ignored);
     out.write(reinterpret_cast<const char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()));
     out.close();
     if (!out) return overloaded("cannot write " + next.string());

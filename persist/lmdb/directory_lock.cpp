@@ -21,7 +21,7 @@ std::string host_name() {
 
 result<directory_lock> directory_lock::take(const std::filesystem::path& directory) {
   const auto path = directory / "node.lock";
-  const int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+  const int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (descriptor < 0) {
     const int why = errno;
     auto text = "cannot open " + path.string() + ": " + std::strerror(why) +

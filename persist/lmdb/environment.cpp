@@ -112,7 +112,7 @@ result<environment_ptr> open_with_locks(const std::filesystem::path& directory, 
     if (!environment) return environment;
     auto* env = environment->get();
     if (map.most != 0) mdb_env_set_mapsize(env, map.most);
-    int answer = mdb_env_open(env, directory.c_str(), flags, 0640);
+    int answer = mdb_env_open(env, directory.c_str(), flags, 0600);
     if (answer == ENOMEM && map.most > map.least) {
       map.most = std::max(map.least, map.most / 2);
       continue;
@@ -184,7 +184,7 @@ result<environment_ptr> open_to_look(const std::filesystem::path& directory) {
   auto* env = environment->get();
   // LMDB takes the size of the content when that is more. The size that the file names is what it might grow to.
   mdb_env_set_mapsize(env, 1);
-  const int answer = mdb_env_open(env, directory.c_str(), MDB_RDONLY | MDB_NOLOCK, 0640);
+  const int answer = mdb_env_open(env, directory.c_str(), MDB_RDONLY | MDB_NOLOCK, 0600);
   if (answer == ENOMEM) return no_address_space(directory, 0);
   if (answer != MDB_SUCCESS) return cannot_open(answer, directory);
   return environment;

@@ -110,7 +110,7 @@ void record_crash(int signal, const message_in_progress::description& what) noex
   record.receiver.assign(what.receiver);
   record.type.assign(what.type);
   const auto bytes = record.seal();
-  if (const int file = ::open(what.file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640); file >= 0) {
+  if (const int file = ::open(what.file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); file >= 0) {
     (void)!::write(file, bytes.data(), bytes.size());
     ::close(file);
   }

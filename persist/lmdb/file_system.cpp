@@ -1,6 +1,7 @@
 #include "persist/lmdb/file_system.hpp"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
 
@@ -28,6 +29,23 @@ result<void> sync_with(int (*sync)(int), const std::filesystem::path& directory)
 }
 
 }  // namespace
+
+void make_private_directory(const std::filesystem::path& directory, std::error_code& failed) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const bool is_new = !fs::exists(directory, ignored);
+  fs::create_directories(directory, failed);
+  struct stat found {};
+  if (failed || ::stat(directory.c_str(), &found) != 0 || !S_ISDIR(found.st_mode)) return;
+  // The sticky bit marks a directory that is meant for all users, such as /tmp.
+  const bool is_exposed = (found.st_mode & S_IRWXO) != 0 && (found.st_mode & S_ISVTX) == 0 &&
+                          found.st_uid == ::geteuid() &&
+                          (fs::exists(directory / "data.mdb", ignored) || fs::is_empty(directory, ignored));
+  // Some file systems have no modes, so a failure is no reason to refuse the directory.
+  if (is_new || is_exposed)
+    fs::permissions(directory, fs::perms::group_all | fs::perms::others_all, fs::perm_options::remove,
+                    ignored);
+}
 
 result<void> sync_directory(const std::filesystem::path& directory) {
   return sync_with([](int descriptor) { return ::fsync(descriptor); }, directory);

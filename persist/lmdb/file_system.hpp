@@ -9,8 +9,13 @@
 #include <filesystem>
 #include <optional>
 #include <string_view>
+#include <system_error>
 
 namespace posthorn {
+
+// Creates the directory of a store or a backup, for its owner only. An existing one that every user may access is closed
+// to all but its owner, if it belongs to this user and is empty or contains a store. One that only a group shares stays so.
+void make_private_directory(const std::filesystem::path& directory, std::error_code& failed);
 
 // Returns when the names in the directory are on disk.
 [[nodiscard]] result<void> sync_directory(const std::filesystem::path& directory);

@@ -102,7 +102,7 @@ result<void> reserve_lock_file(const std::filesystem::path& directory, unsigned 
   const auto size = std::uint64_t{readers} * 64 + 4096;
   const auto path = directory / lock_file_name.substr(1);
   // Nobody in this process may have it open: closing it gives back all of the process's locks on it.
-  const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+  const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (file < 0) {
     const int why = errno;
     auto text = "cannot open " + path.string() + ": " + std::strerror(why);

@@ -142,7 +142,7 @@ result<descriptor> segment_files::open_to_write(const segment_id& id) {
     held.lock();
     if (auto r = make_folder_for(path); !r) return r.error();
   }
-  descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0640)};
+  descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)};
   if (file.get() < 0) return segment_failure(errno, "open", path);
   return file;
 }

@@ -345,7 +345,7 @@ std::optional<std::pair<entry_header, std::span<const std::byte>>> entry_at(
 // Zeros that were written: blocks that a file system has only promised cost a write of its own journal with each first use.
 result<void> make_file(const std::filesystem::path& path, std::uint64_t size, bool sync) {
   const auto aside = path.string() + ".new";
-  const int file = ::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+  const int file = ::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (file < 0) return refused("cannot create " + aside + ": " + std::strerror(errno));
   write_in_place(aside);
   const std::string zeros(std::size_t{1} << 20, '\0');

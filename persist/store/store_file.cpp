@@ -72,7 +72,7 @@ result<void> make_store_file(const std::filesystem::path& directory) {
     auto environment = new_environment();
     if (!environment) return environment.error();
     // Nobody else knows of it.
-    const int opened = mdb_env_open(environment->get(), aside.c_str(), MDB_NOLOCK, 0640);
+    const int opened = mdb_env_open(environment->get(), aside.c_str(), MDB_NOLOCK, 0600);
     if (auto r = check_lmdb(opened, "creating a store in " + directory.string()); !r) return r;
     auto txn = write_transaction::begin(environment->get());
     if (!txn) return txn.error();

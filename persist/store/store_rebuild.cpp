@@ -160,7 +160,7 @@ result<void> copy_readable_records(MDB_env* damaged, const std::filesystem::path
   const auto environment = new_environment();
   if (!environment) return environment.error();
   mdb_env_set_mapsize(environment->get(), 3 * file_size + (std::uint64_t{64} << 20));
-  const int opened = mdb_env_open(environment->get(), into.c_str(), MDB_NOLOCK, 0640);
+  const int opened = mdb_env_open(environment->get(), into.c_str(), MDB_NOLOCK, 0600);
   if (auto r = check_lmdb(opened, "creating a store in " + into.string()); !r) return r;
   rebuilt_file made{environment->get()};
   return made.finish(

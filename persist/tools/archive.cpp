@@ -203,13 +203,13 @@ result<restored> restore_archive(int from, const std::string& name, const fs::pa
   archive_reader in{from, name};
   auto note = in.read_greeting();
   if (!note) return note.error();
-  fs::create_directories(to, failed);
+  make_private_directory(to, failed);
   if (failed) return refused("cannot create " + to.string() + ": " + failed.message());
 
   // As with a copy, nothing has the name of a store before it is whole.
   const auto tables_path = to / "data.mdb.copying", log_path = to / commit_log::file_name;
   const auto make = [](const fs::path& path) {
-    return descriptor{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+    return descriptor{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   };
   auto done = [&]() -> result<void> {
     const auto log = make(log_path);

@@ -18,14 +18,14 @@ namespace fs = std::filesystem;
 namespace {
 
 result<void> write_file(const fs::path& path, std::span<const std::byte> content) {
-  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   if (file.get() < 0) return from_errno("cannot create " + path.string());
   return write_synced(file.get(), content, path.string());
 }
 
 result<std::uint64_t> copy_into(const fs::path& path, const backup_request& request,
                                 const std::function<void(std::uint64_t)>& on_progress) {
-  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+  const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   if (file.get() < 0) return from_errno("cannot create " + path.string());
   const auto take = [&](std::span<const std::byte> octets) {
     auto written = write_synced(file.get(), octets, path.string());
@@ -56,7 +56,7 @@ result<std::uint64_t> back_up(const backup_request& request,
   if (fs::exists(request.to / "data.mdb", failed)) {
     return refused("there is a store in " + request.to.string() + " already; choose another directory");
   }
-  fs::create_directories(request.to, failed);
+  make_private_directory(request.to, failed);
   if (failed) return refused("cannot create " + request.to.string() + ": " + failed.message());
 
   // The newest commits may stand in the log only, so that it is read first. If they come into the tables before these are

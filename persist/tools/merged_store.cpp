@@ -98,7 +98,7 @@ result<void> copied_definitions::add(std::string_view data) {
 
 result<std::unique_ptr<merged_store>> merged_store::begin(const fs::path& scratch) {
   std::error_code failed;
-  fs::create_directories(scratch, failed);
+  make_private_directory(scratch, failed);
   if (failed) return cannot_make(scratch, failed);
   auto lock = directory_lock::take(scratch);
   if (!lock) return refused("another backup may be writing there: " + lock.error().text);

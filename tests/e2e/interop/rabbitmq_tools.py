@@ -110,8 +110,9 @@ def test_the_token_stays_with_its_node(t):
     node = t.node()
     token = token_of(node)
     secret = token["token"]
-    for mode in (0o640, 0o600):
-        os.chmod(os.path.join(node.data_dir, "data.mdb"), mode)
+    for of_directory, of_store, mode in ((0o750, 0o640, 0o640), (0o750, 0o600, 0o600), (0o755, 0o640, 0o600)):
+        os.chmod(node.data_dir, of_directory)
+        os.chmod(os.path.join(node.data_dir, "data.mdb"), of_store)
         node.terminate()
         require(not os.path.exists(os.path.join(node.data_dir, "admin-token")), "a node that stops removes its token")
         node.start()

@@ -1,5 +1,6 @@
 """Copies of a store that is in use: what was confirmed before is there, and the node goes on."""
 import os
+import pathlib
 import signal
 import subprocess
 
@@ -42,6 +43,17 @@ def test_a_running_node_is_copied_and_the_copy_starts(t):
     equal(found, list(range(1, len(found) + 1)), "a prefix of what was published")
     require(len(found) >= before, f"{len(found)} messages in the copy, where {before} had been confirmed before it began")
     equal(len(numbers_in(node, "q")), len(busy.confirmed), "messages of the node itself")
+
+
+def test_only_the_owner_reads_a_data_directory_or_a_backup(t):
+    node = t.node()
+    copy, archive, restored = (os.path.join(t.directory, name) for name in ("copy", "copy.posthorn", "restored"))
+    for command in (("backup", node.data_dir, copy), ("backup", node.data_dir, archive), ("restore", archive, restored)):
+        done = t.posthorn(*command)
+        require(done.returncode == 0, f"{command}: {done.stdout}{done.stderr}")
+    for top in map(pathlib.Path, (node.data_dir, copy, archive, restored)):
+        files = [each for each in top.rglob("*") if each.is_file() and each.stat().st_size] if top.is_dir() else []
+        equal([each for each in (top, *files) if each.stat().st_mode & 0o077], [], "what others may read")
 
 
 def test_a_copy_that_is_killed_leaves_no_store_and_pins_nothing(t):

@@ -40,6 +40,27 @@ TEST_CASE("of a new store, every directory that leads to it is synced", "[file_s
   }
 }
 
+TEST_CASE("only the owner may enter the directory of a store, unless a group was given it", "[file_system]") {
+  namespace fs = std::filesystem;
+  const scratch_directory directory;
+  const auto data = directory.path() / "data";
+  const auto mode_after = [](const fs::path& path, unsigned before) {
+    fs::permissions(path, static_cast<fs::perms>(before));
+    std::error_code failed;
+    make_private_directory(path, failed);
+    REQUIRE_FALSE(failed);
+    return static_cast<unsigned>(fs::status(path).permissions());
+  };
+  REQUIRE(store::open({data, small_map, false}).has_value());
+  CHECK(fs::status(data).permissions() == fs::perms::owner_all);
+  CHECK(fs::status(data / "data.mdb").permissions() == (fs::perms::owner_read | fs::perms::owner_write));
+  CHECK(mode_after(data, 0755) == 0700U);
+  CHECK(mode_after(data, 0750) == 0750U);
+  CHECK(mode_after(data, 01777) == 01777U);
+  // This directory contains something other than a store.
+  CHECK(mode_after(directory.path(), 0755) == 0755U);
+}
+
 TEST_CASE("file systems of other machines are known by their numbers", "[file_system]") {
   CHECK(network_file_system(0x6969U) == "NFS");
   CHECK(network_file_system(0xff534d42U) == "SMB");
