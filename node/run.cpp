@@ -371,8 +371,8 @@ private:
           "this node is a standby: connect to the main site, or see 'posthorn cluster promote'";
     if (membership_.is_forgotten()) wanted.closed_because = forgotten_reason;
     wanted.on_http = [this](asio::ip::tcp::socket from, const std::string& first,
-                            const asio::ip::address& client) {
-      http_->serve(std::move(from), first, client);
+                            const asio::ip::address& client, bool needs_tls) {
+      http_->serve(std::move(from), first, client, needs_tls ? "amqp.listen" : "");
     };
     wanted.on_https = [this](net::transport from, const std::string& first, const asio::ip::address& client) {
       http_->serve(std::move(from), first, client);

@@ -76,6 +76,7 @@ void stopped_server::close() {
 
 void stopped_server::on_request(const http::request& asked, const http::responder& answer) {
   if (!is_for_stopped_node(asked)) return answer(node_is_stopped());
+  if (auto refused = http::refusal_without_tls(asked)) return answer(std::move(*refused));
   const auto who = http::claim_of(asked);
   if (!who) return answer(http::unauthorized("a user and a password are needed"));
   auto told = answer;

@@ -164,7 +164,8 @@ void handshake::on_login(bool is_accepted) {
     return;
   }
   if (!wants_failure_close_) return connection_.on_failed_login();  // [amqp 69]
-  connection_.refuse(reply_code::access_refused, login_refused(mechanism_).text);
+  connection_.refuse(reply_code::access_refused,
+                     connection_.client().login_refusal(login_refused(mechanism_).text));
 }
 
 // --- limits, and the virtual host -----------------------------------------------------------------------------------

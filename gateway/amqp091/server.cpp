@@ -51,7 +51,8 @@ gateway::server_settings core_settings_of(const server_settings& given) {
           .on_token_http = given.on_token_http,
           .closed_because = given.closed_because,
           .anonymous_login_user = given.anonymous_login_user,
-          .anonymous_login_pass = secret{given.anonymous_login_pass}};
+          .anonymous_login_pass = secret{given.anonymous_login_pass},
+          .allows_unencrypted_logins = given.allows_unencrypted_logins || given.host != "*"};
 }
 
 }  // namespace

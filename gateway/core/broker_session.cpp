@@ -58,6 +58,7 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
     user_ = link->owner;
     return decide({broker::login::accepted});
   }
+  if (auto why = connection_.login_refusal(); !why.empty()) return decide({.reason = std::move(why)});
   switch (request.by) {
     case login_by::malformed: return decide({broker::login::refused});
     case login_by::certificate:

@@ -68,10 +68,15 @@ connection::connection(server_context& server, io_worker& worker, accepted_clien
       on_gone_{std::move(on_gone)},
       endpoint_index_{client.endpoint_index},
       from_loopback_{client.from.is_local},
+      needs_tls_{client.from.needs_tls},
       socket_{std::move(client.line), worker.io},
       session_{*this} {}
 
 connection::~connection() = default;
+
+std::string connection::login_refusal(std::string_view otherwise) const {
+  return needs_tls_ ? http::tls_required_reason("amqp.listen") : std::string{otherwise};
+}
 
 void connection::start(accepted_client& client) {
   server_.connections.fetch_add(1, std::memory_order_relaxed);

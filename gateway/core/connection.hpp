@@ -67,8 +67,10 @@ public:
   [[nodiscard]] protocol& state_machine() const noexcept { return *protocol_; }
   [[nodiscard]] client_socket& socket() noexcept { return socket_; }
   [[nodiscard]] const std::string& peer() const noexcept { return peer_; }  // address and port
-  // False for a WebSocket that a page of another machine has opened.
+  // False for a WebSocket that a page of another machine has opened, or that a proxy has forwarded.
   [[nodiscard]] bool is_from_loopback() const noexcept { return from_loopback_; }
+  // Returns why every login on this connection is refused, or `otherwise` if the credentials decide.
+  [[nodiscard]] std::string login_refusal(std::string_view otherwise = {}) const;
   [[nodiscard]] bool is_websocket() const noexcept { return socket_.is_websocket(); }
   [[nodiscard]] std::uint16_t local_port() const { return socket_.line().local_endpoint().port(); }
   // The index in `protocol_entry::endpoints` of the listener that accepted the client; 0 for other listeners.
@@ -213,7 +215,7 @@ private:
   const std::int64_t connected_at_;  // milliseconds since 1970
   std::function<void(connection&)> on_gone_;
   const std::uint16_t endpoint_index_;
-  const bool from_loopback_;
+  const bool from_loopback_ : 1, needs_tls_ : 1;  // A further byte would exceed 1 KiB.
 
   phase phase_ = phase::open;
   end_cause cause_ = end_cause::closed;

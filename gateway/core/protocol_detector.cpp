@@ -4,6 +4,7 @@
 #include "base/fault_injection.hpp"
 #include "broker/telemetry/connection_failures.hpp"
 #include "gateway/core/lingering_close.hpp"
+#include "net/http/authorization.hpp"
 #include "net/http/cross_origin.hpp"
 #include "net/proxy_protocol.hpp"
 
@@ -36,11 +37,6 @@ std::vector<std::string> websocket_paths(const served_protocol& one, bool is_own
   if (one.traits.detected_as == spoken::mqtt) paths.emplace_back("/mqtt");
   if (is_own_port) paths.emplace_back("/");
   return paths;
-}
-
-ip_address address_of(const boost::asio::ip::address& address) {
-  if (address.is_v4()) return amqp091::ip_address_of_v4(address.to_v4().to_bytes());
-  return {address.to_v6().to_bytes()};
 }
 
 boost::asio::ip::address to_asio(const ip_address& address) {
@@ -78,7 +74,7 @@ void protocol_detector::start() {
   boost::system::error_code failed;
   const auto remote = bytes_.remote(failed);
   if (failed) return end();
-  neighbour_ = address_of(remote.address());
+  neighbour_ = http::ip_address_of(remote.address());
   from_ = {to_string(neighbour_, remote.port()), neighbour_.is_loopback()};
   timer_.expires_at(deadline_);
   timer_.async_wait([weak = weak_from_this()](const auto& cancelled) {
@@ -145,6 +141,12 @@ bool protocol_detector::is_offered(const served_protocol& one, bool over_websock
          (over_websocket ? one.is_web_public : one.is_public);
 }
 
+bool protocol_detector::needs_tls_from_other_hosts() const {
+  const auto& settings = server_.settings;
+  return role_.only == nullptr && !bytes_.is_encrypted() && !settings.allows_unencrypted_logins &&
+         !contains(settings.proxy_trusted, neighbour_) && server_.tls.load();
+}
+
 void protocol_detector::on_http() {
   constexpr std::string_view head_end = "\r\n\r\n";
   const bool may_upgrade =
@@ -186,6 +188,15 @@ bool protocol_detector::upgrade(const http::websocket_upgrade& request, std::siz
     const auto chosen = std::ranges::find_first_of(known, request.subprotocols);
     // On a protocol's own port, a client need not name a subprotocol.
     if (chosen == known.end() && (role_.only == nullptr || !request.subprotocols.empty())) continue;
+    from_.is_local = from_.is_local && !request.is_forwarded;
+    if (!is_offered(one, true)) {
+      refuse_request("403 Forbidden", "a proxy has forwarded this request, and this port serves " +
+                                          one.traits.title + " over WebSocket only to localhost: set " +
+                                          settings_section(one.traits.name, /*is_websocket=*/true) +
+                                          ".listen to an address that other hosts can reach");
+      return true;
+    }
+    from_.needs_tls = !from_.is_local && needs_tls_from_other_hosts();
     if (!request.origin.empty()) {
       const http::allowed_origins allowed{one.entry.allow_origins};
       if (!allowed.sites.empty() && !allowed.allow(request.origin)) {
@@ -281,16 +292,18 @@ void protocol_detector::pass_to_http() {
   auto asker = from_.address.value_or(neighbour_);
   if (asker.is_loopback() && !from_.is_local) asker = {};
   auto octets = std::exchange(octets_, {});
+  const bool needs_tls = needs_tls_from_other_hosts();
   if (role_.only != nullptr)
     server_.settings.on_token_http(std::move(bytes_), std::move(octets), to_asio(asker));
   else if (bytes_.is_encrypted())
     server_.settings.on_https(std::move(bytes_), std::move(octets), to_asio(asker));
   else
-    server_.settings.on_http(std::move(bytes_).release_plain(), std::move(octets), to_asio(asker));
+    server_.settings.on_http(std::move(bytes_).release_plain(), std::move(octets), to_asio(asker), needs_tls);
   end();
 }
 
 void protocol_detector::pass_on(served_protocol& to) {
+  from_.needs_tls = !from_.is_local && needs_tls_from_other_hosts();
   accepted_client client{std::move(bytes_), std::move(from_), &to, std::move(octets_), deadline_};
   client.endpoint_index = role_.endpoint_index.value_or(0);
   end(std::move(client));

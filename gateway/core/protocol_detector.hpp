@@ -68,6 +68,8 @@ private:
   void pass_to_http();
   void on_http();
   [[nodiscard]] bool is_offered(const served_protocol& one, bool over_websocket) const;
+  // Returns true if a client of another host may not log in on this connection.
+  [[nodiscard]] bool needs_tls_from_other_hosts() const;
   // Returns false if no protocol takes the request.
   bool upgrade(const http::websocket_upgrade& request, std::size_t head_size);
   void refuse_request(std::string_view status, const std::string& why);

@@ -38,6 +38,7 @@ struct client_address {
   bool is_local = false;                         // on this machine, as far as can be known
   std::optional<amqp091::ip_address> address{};  // as the proxy said
   std::string via{};                             // address and port of the proxy that said so
+  bool needs_tls = false;                        // It lacks TLS, and may not log in without.
 };
 
 // The local end of a shovel or federation link.

@@ -22,8 +22,9 @@ namespace posthorn::gateway {
 
 // Takes over a client that turned out to speak HTTP: its socket, the bytes that were read of it, and its address (the
 // client's own, if it came through a proxy). It is called on an I/O thread, and must not wait.
+// `needs_tls` says that logins from other hosts need TLS on this connection.
 using http_handler = std::function<void(boost::asio::ip::tcp::socket from, std::string first,
-                                        const boost::asio::ip::address& client)>;
+                                        const boost::asio::ip::address& client, bool needs_tls)>;
 
 // Takes over a client that speaks HTTP within TLS.
 using https_handler =
@@ -47,6 +48,9 @@ struct server_settings {
   // Clients on this machine that give no credentials log in with these. An empty user forbids that.
   std::string anonymous_login_user = "guest";
   secret anonymous_login_pass{std::string{"guest"}};
+  // If this is false and there is a certificate, logins from other hosts need TLS on the shared port, except through
+  // `proxy_trusted`.
+  bool allows_unencrypted_logins = false;
 };
 
 }  // namespace posthorn::gateway

@@ -120,7 +120,7 @@ void client::log_in(const connect_packet& packet) {
     if (verdict == broker::login::accepted) return open();
     if (verdict == broker::login::overloaded)
       return c_.fail(reason::server_busy, "the login cannot be checked now: try again later");
-    c_.fail(reason::bad_user_name_or_password, "the login was refused");
+    c_.fail(reason::bad_user_name_or_password, c_.connection.login_refusal("the login was refused"));
   });
 }
 

@@ -74,11 +74,13 @@ void session::log_in(gateway::login_request login, gateway::open_request wanted,
 void session::open(broker::login verdict, const gateway::open_request& wanted) {
   if (verdict != broker::login::accepted) {
     // The broker session has logged and counted the attempt.
-    write_error({"Bad CONNECT",
-                 verdict == broker::login::overloaded
-                     ? "the login cannot be checked now: try again later"
-                     : "Access refused: the login or the passcode is wrong, or not valid from this address",
-                 receipt_});
+    write_error(
+        {"Bad CONNECT",
+         verdict == broker::login::overloaded
+             ? "the login cannot be checked now: try again later"
+             : "Access refused: " + client_.login_refusal(
+                                        "the login or the passcode is wrong, or not valid from this address"),
+         receipt_});
     return client_.close("the login was refused");
   }
   if (const auto why = broker_.open(wanted)) return fail("Bad CONNECT", why->text);

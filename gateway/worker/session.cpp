@@ -178,7 +178,8 @@ void session::open(broker::login verdict, const gateway::open_request& wanted) {
     return out_.close("the login cannot be checked now: try again later", /*may_retry=*/true);
   if (verdict != broker::login::accepted)
     return out_.close(
-        "the login was refused: the credentials are missing, wrong, or not valid from this address",
+        "the login was refused: " +
+            client_.login_refusal("the credentials are missing, wrong, or not valid from this address"),
         /*may_retry=*/false);
   if (const auto no = client_.session().open(wanted))
     return out_.fail(guard_ ? "the login was refused: this node cannot take it" : no->text,

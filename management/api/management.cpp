@@ -83,7 +83,8 @@ std::span<const route> routes_for(bool is_call) {
 // changed since. A login took 1.7 % of the CPU time of a call, and needs a copy of the request.
 bool is_logged_in(const management& m, const request& asked) {
   const auto* const known = asked.login.get();
-  if (known == nullptr || known->authorization.empty() || !asked.foreign_page.empty() ||
+  if (known == nullptr || known->authorization.empty() || !asked.needs_tls_by.empty() ||
+      known->is_from_this_machine != is_from_this_machine(asked) ||
       known->authorization.size() != asked.authorization.size())
     return false;
   // A proxy sends the requests of several users over one connection, so the comparison takes constant time.
@@ -99,6 +100,7 @@ void authenticate_connection(const node_parts& node, const claim& who, const req
                              login_answer answer) {
   if (!asked.login) return authenticate(node.broker, who, asked, std::move(answer));
   asked.login->is_pending = true;
+  asked.login->is_from_this_machine = is_from_this_machine(asked);
   const bool is_local = who.password && !node.broker.has_external_logins();
   authenticate(node.broker, who, asked,
                [kept = asked.login, header = is_local ? asked.authorization : "",
@@ -138,6 +140,8 @@ std::optional<response> refusal_of(const route_match& found, const request& aske
 }
 
 response refusal_without_login(const management& m, const route_match& found, const request& asked) {
+  // A 401 would make the client send its password unencrypted.
+  if (auto refused = refusal_without_tls(asked)) return std::move(*refused);
   constexpr std::string_view needed = "a user name and a password are required";
   if (!tells_all(found.who)) return unauthorized(needed);
   if (found.line != nullptr && m.is_refused(asked)) return refusal_from_elsewhere(asked);
@@ -609,7 +613,9 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     const auto pass =
         head.authorization.empty() ? pass_of(access.get(), head, &node.administration) : std::nullopt;
     const auto who = claim_in(node.broker, head, pass);
-    if (!who) return answer({.refusal = unauthorized("a user name and a password are required")});
+    if (!who)
+      return answer({.refusal = refusal_without_tls(head).value_or(
+                         unauthorized("a user name and a password are required"))});
     const login_answer on_login = [node, later, rule, found, head, answer](const caller& known,
                                                                            std::optional<response> refused) {
       const auto refuse = audited(node.administration, known.label(), head,

@@ -133,6 +133,7 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
   const http::allowed_origins origins{settings.allow_origins};
   http::server_limits limits;
   limits.allow_origins = origins.sites;
+  limits.allows_unencrypted_logins = true;  // Only an explicit `host` is open to other hosts.
   limits.call_size_max = settings.call_size_max;
   limits.call_connections_max = settings.call_connection_max;
   if (node.auth() != nullptr) limits.header_size_max = http::server_limits::token_header_size_max;

@@ -56,4 +56,16 @@ bool is_loopback(const boost::asio::ip::address& address) {
   return v6.is_loopback();
 }
 
+amqp091::ip_address ip_address_of(const boost::asio::ip::address& address) {
+  if (address.is_v4()) return amqp091::ip_address_of_v4(address.to_v4().to_bytes());
+  return {address.to_v6().to_bytes()};
+}
+
+std::string tls_required_reason(std::string_view setting) {
+  return "this node has a certificate, so logins from other hosts need TLS: connect with TLS, add your proxy "
+         "to "
+         "amqp.proxy_trusted, or set " +
+         std::string{setting} + " explicitly to allow unencrypted logins";
+}
+
 }  // namespace posthorn::http

@@ -3,6 +3,8 @@
 // Threads   pure functions.
 #pragma once
 
+#include "net/network.hpp"
+
 #include <boost/asio/ip/address.hpp>
 
 #include <optional>
@@ -26,5 +28,9 @@ struct credentials {
 
 // Also when the address is IPv4 seen through an IPv6 socket, as ::ffff:127.0.0.1.
 [[nodiscard]] bool is_loopback(const boost::asio::ip::address& address);
+[[nodiscard]] amqp091::ip_address ip_address_of(const boost::asio::ip::address& address);
+
+// Says why a login without TLS is refused, and what allows it. `setting` names the listener: "amqp.listen".
+[[nodiscard]] std::string tls_required_reason(std::string_view setting);
 
 }  // namespace posthorn::http

@@ -30,6 +30,7 @@ struct connection_login {
   // The header `authorization` proves this user, as long as `catalog` is the current one.
   std::string authorization, user;
   std::weak_ptr<const void> catalog;
+  bool is_from_this_machine = false;  // The proof holds only for requests that are alike in this.
 };
 
 struct request {
@@ -61,6 +62,9 @@ struct request {
   std::string foreign_page{};     // The origin of a foreign page that sent it from loopback, or empty.
   std::string last_event_id{};    // the header's value, or empty
   bool needs_call_token = false;  // It came to the listener for call tokens.
+  bool is_forwarded = false;      // It has a header that a reverse proxy adds.
+  // Unless it is empty, the request may not log in, because it lacks TLS. It names the setting that would allow that.
+  std::string_view needs_tls_by{};
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

@@ -1,5 +1,6 @@
 #include "net/http/server.hpp"
 
+#include "net/http/authorization.hpp"
 #include "net/http/session.hpp"
 
 #include <boost/asio/bind_executor.hpp>
@@ -47,6 +48,11 @@ std::string name_of(const asio::ip::address& client) {
 
 std::string name_of(const tcp::endpoint& client) {
   return name_of(client.address()) + ':' + std::to_string(client.port());
+}
+
+bool needs_tls_from_other_hosts(const session_context& server, const asio::ip::address& peer) {
+  return !server.limits.allows_unencrypted_logins && server.tls.load() &&
+         !contains(server.limits.proxy_trusted, ip_address_of(peer));
 }
 
 }  // namespace
@@ -166,8 +172,13 @@ void server_state::accept(listener& from) {
         self->accept(from);  // first, so that an exception below does not stop the listener
         beast::error_code ignored;
         const auto client = socket.remote_endpoint(ignored);
+        const bool needs_tls = needs_tls_from_other_hosts(*self->shared, client.address());
         self->open(net::transport{std::move(socket)},
-                   {.client = client.address(), .name = name_of(client), .tls_only = from.tls_only}, {});
+                   {.client = client.address(),
+                    .name = name_of(client),
+                    .tls_only = from.tls_only,
+                    .needs_tls_by = needs_tls ? "http.listen" : ""},
+                   {});
       }));
 }
 
@@ -245,15 +256,19 @@ std::vector<tcp::endpoint> server::endpoints() const { return state_->endpoints(
 
 std::vector<tcp::endpoint> server::tls_endpoints() const { return state_->endpoints(true); }
 
-void server::serve(tcp::socket from, std::string_view first, const asio::ip::address& client) {
-  serve(net::transport{std::move(from)}, first, client);
+void server::serve(tcp::socket from, std::string_view first, const asio::ip::address& client,
+                   std::string_view needs_tls_by) {
+  serve(net::transport{std::move(from)}, first, client, needs_tls_by);
 }
 
-void server::serve(net::transport from, std::string_view first, const asio::ip::address& client) {
+void server::serve(net::transport from, std::string_view first, const asio::ip::address& client,
+                   std::string_view needs_tls_by) {
   if (state_->shared->is_stopped) return;
   // It belongs to another io_context, and moves to ours.
   if (from.move_to(state_->next_executor())) return;
-  state_->open(std::move(from), {.client = client, .name = name_of(client), .is_greeted = true}, first);
+  state_->open(std::move(from),
+               {.client = client, .name = name_of(client), .is_greeted = true, .needs_tls_by = needs_tls_by},
+               first);
 }
 
 void server::serve_holder(net::transport from, std::string_view first, const asio::ip::address& client,

@@ -12,6 +12,7 @@
 #include "net/http/cross_origin.hpp"
 #include "net/http/message.hpp"
 #include "net/io_threads.hpp"
+#include "net/network.hpp"
 #include "net/tls.hpp"
 #include "net/transport.hpp"
 
@@ -53,7 +54,10 @@ struct server_limits {
   // The larger bodies share this many bytes until their responses, or twice `call_size_max`; beyond: 503.
   std::uint64_t call_memory_max = 128U << 20U;
 
-  std::vector<std::string> allow_origins{};  // Their pages count as local if the browser or its proxy is.
+  std::vector<std::string> allow_origins{};  // Their pages count as local if the browser is.
+  // If this is false and there is a certificate, logins from other hosts need TLS, except through `proxy_trusted`.
+  bool allows_unencrypted_logins = false;
+  std::vector<amqp091::network> proxy_trusted{};
 };
 
 // Separates the calls of applications from other requests. The handler and the gate get a call on its connection's
@@ -112,10 +116,12 @@ public:
   [[nodiscard]] std::vector<boost::asio::ip::tcp::endpoint> tls_endpoints() const;
 
   // Serves a client that came in by another port, from which `first` was read there already.
-  // Any thread.
+  // Any thread. Unless `needs_tls_by` is empty, it is a literal that names the setting by which logins from other hosts
+  // need TLS on that port.
   void serve(boost::asio::ip::tcp::socket from, std::string_view first,
-             const boost::asio::ip::address& client);
-  void serve(net::transport from, std::string_view first, const boost::asio::ip::address& client);
+             const boost::asio::ip::address& client, std::string_view needs_tls_by = {});
+  void serve(net::transport from, std::string_view first, const boost::asio::ip::address& client,
+             std::string_view needs_tls_by = {});
   // The same for a client of the listener for call tokens. If `origins` is empty, any page may connect.
   void serve_holder(net::transport from, std::string_view first, const boost::asio::ip::address& client,
                     const allowed_origins& origins);

@@ -4,6 +4,7 @@
 #include "base/letter_case.hpp"
 #include "net/http/authorization.hpp"
 #include "net/http/foreign_page.hpp"
+#include "net/http/forwarding.hpp"
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/dispatch.hpp>
@@ -535,8 +536,11 @@ request session::head_of(const message_type& message) const {
     const auto found = message.find(name);
     return found == message.end() ? std::nullopt : std::optional<std::string_view>{view(found->value())};
   };
-  if (is_loopback(asked.remote))
+  asked.is_forwarded = has_forwarding_header(message.base());
+  if (is_loopback(asked.remote) && !asked.is_forwarded)
     asked.foreign_page = foreign_page_of(asked, header, owner_->limits.allow_origins);
+  else if (!asked.is_encrypted)
+    asked.needs_tls_by = from_.needs_tls_by;
   asked.is_gone = [is_gone = is_gone_] { return is_gone->load(); };
   if (beast::websocket::is_upgrade(message)) {
     asked.web_socket_key = view(message[field::sec_websocket_key]);

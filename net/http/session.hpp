@@ -62,6 +62,8 @@ public:
     bool is_greeted = false;  // another door has found out that it speaks HTTP
     // It is set if the client came to the listener for call tokens, and names the pages that may use that.
     std::optional<allowed_origins> token_origins{};
+    // Unless it is empty, logins from other hosts need TLS, because this setting has its default.
+    std::string_view needs_tls_by{};
   };
 
   // `first`: octets that were read of this client before.

@@ -1,6 +1,7 @@
 #include "net/http/websocket_upgrade.hpp"
 
 #include "base/base64.hpp"
+#include "net/http/forwarding.hpp"
 #include "net/network.hpp"
 
 #include <openssl/sha.h>
@@ -33,6 +34,7 @@ std::optional<websocket_upgrade> parse_websocket_upgrade(std::string_view head) 
   out.key = std::string{asked[header::sec_websocket_key]};
   out.origin = std::string{asked[header::origin]};
   out.is_same_origin = out.origin.ends_with("://" + std::string{asked[header::host]});
+  out.is_forwarded = has_forwarding_header(asked.base());
   out.authorization = std::string{asked[header::authorization]};
   for (auto [at, end] = asked.equal_range(header::sec_websocket_protocol); at != end; ++at) {
     for (const auto& name : boost::beast::http::token_list{at->value()}) out.subprotocols.emplace_back(name);

@@ -15,6 +15,7 @@ struct websocket_upgrade {
   std::string key, origin, authorization;
   std::vector<std::string> subprotocols;
   bool is_same_origin = false;  // The origin names the host and port of the request.
+  bool is_forwarded = false;    // It has a header that a reverse proxy adds.
 };
 
 // `head` ends with the empty line. Returns nothing unless it is a valid upgrade to version 13.

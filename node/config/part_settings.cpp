@@ -58,6 +58,8 @@ net::tls_settings tls_settings_of(const settings& chosen) {
 http::server_limits http_limits_of(const settings& chosen) {
   http::server_limits limits;
   limits.allow_origins = chosen.http_allow_origins.sites;
+  limits.allows_unencrypted_logins = chosen.is_http_listen_explicit;
+  limits.proxy_trusted = chosen.amqp_proxy_trusted.networks;
   if (chosen.auth_backends != string_list_setting{"internal"})
     limits.header_size_max = http::server_limits::token_header_size_max;
   limits.large_body_size_max = chosen.http_definitions_size_max.bytes;
@@ -172,6 +174,7 @@ amqp091::server_settings amqp_settings_of(const settings& chosen) {
     wanted.tls_port = chosen.amqp_tls_listen->port;
   }
   wanted.proxy_trusted = chosen.amqp_proxy_trusted.networks;
+  wanted.allows_unencrypted_logins = chosen.is_amqp_listen_explicit;
   wanted.protocols = protocols_of(chosen);
   wanted.anonymous_login_user = chosen.access_anonymous_login_user.value_or(object_name{}).text;
   if (chosen.access_anonymous_login_pass)

@@ -183,6 +183,16 @@ void apply_program(const program_description& program, effective_settings& effec
   }
 }
 
+void note_explicit_listeners(effective_settings& effective) {
+  const auto is_explicit = [&effective](std::string_view name) {
+    const auto rows = setting_table();
+    const auto row = std::ranges::find(rows, name, &setting::name);
+    return !effective.origins.at(static_cast<std::size_t>(row - rows.begin())).where.empty();
+  };
+  effective.values.is_amqp_listen_explicit = is_explicit("amqp.listen");
+  effective.values.is_http_listen_explicit = is_explicit("http.listen");
+}
+
 void check_node_settings(effective_settings& effective, setting_faults& wrong) {
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
@@ -254,6 +264,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   apply_file(file_text, file_name, effective, wrong, sources.skips_added_tables);
   apply_environment(sources.environment, effective, wrong);
   apply_command_line(sources.command_line, effective, wrong);
+  note_explicit_listeners(effective);
   take_paths(sources.home, effective.values, wrong);
   if (!sources.is_for_worker) check_node_settings(effective, wrong);
   if (!wrong.any()) finish_added_settings(effective.values, wrong);
@@ -350,6 +361,9 @@ std::string print_config(const effective_settings& effective) {
       if (effective.values.*(*hidden)) out += printed_secret(row.key, from);
       continue;
     }
+    // As a setting, this default would allow unencrypted logins.
+    const bool is_main_listener = row.name() == "amqp.listen" || row.name() == "http.listen";
+    if (is_main_listener && from.where.empty() && effective.values.tls_certificate) out += "# ";
     out += printed_line(row.key, shown_value(row, effective.values), from);
   }
   for (const auto& one : effective.values.workers_processes) out += process_as_section(one);

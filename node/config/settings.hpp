@@ -419,6 +419,9 @@ struct settings {
   std::chrono::milliseconds transactions_timeout{}, transactions_warn_after{},
       kafka_transaction_timeout_max{};
 
+  // Whether amqp.listen and http.listen were set. Such a listener takes unencrypted logins in spite of a certificate.
+  bool is_amqp_listen_explicit = false, is_http_listen_explicit = false;
+
   std::vector<std::string> hints;  // for the log: what was taken though it is another broker's
   std::string settings_file;       // that was read; empty: none
 

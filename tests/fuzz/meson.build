@@ -62,7 +62,7 @@ fuzz_libraries = {
   },
   'http': {'sources': ['net/http/connection_table.cpp', 'net/http/message.cpp', 'net/http/session.cpp', 'net/http/session_events.cpp',
       'net/http/authorization.cpp', 'net/http/cross_origin.cpp', 'net/http/foreign_page.cpp', 'net/http/websocket_upgrade.cpp',
-      'net/network.cpp', 'net/tls.cpp'],
+      'net/http/forwarding.cpp', 'net/network.cpp', 'net/tls.cpp'],
     'packages': ['openssl']},
   'shovel': {
     'sources': ['access/links/link_uri.cpp', 'gateway/links/declarations.cpp', 'gateway/links/link_client.cpp',
@@ -71,7 +71,7 @@ fuzz_libraries = {
       'gateway/links/amqp10_converter.cpp', 'gateway/links/amqp10_end.cpp'],
     'codecs': [amqp10_codec_dep],
   },
-  'form': {'sources': ['management/api/core/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp']},
+  'form': {'sources': ['management/api/core/cookies.cpp', 'net/http/authorization.cpp', 'net/http/form.cpp', 'net/network.cpp']},
   'ldap': {
     'sources': ['access/pattern.cpp', 'broker/auth/ldap_rules.cpp', 'node/config/config_term.cpp', 'node/config/rabbitmq_ldap_queries.cpp'],
     'packages': ['ldap', 're2'],
@@ -97,7 +97,8 @@ fuzz_libraries = {
   'commit': {'sources': ['broker/transactions/commit_messages.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
-  'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
+  'websocket': {'sources': ['net/http/forwarding.cpp', 'net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'],
+    'packages': ['openssl']},
 }
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',

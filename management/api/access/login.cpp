@@ -23,7 +23,12 @@ std::optional<response> refusal_by_chain(const chain_verdict& told, const std::s
 }  // namespace
 
 bool is_from_this_machine(const request& asked) {
-  return is_loopback(asked.remote) && asked.foreign_page.empty();
+  return is_loopback(asked.remote) && !asked.is_forwarded && asked.foreign_page.empty();
+}
+
+std::optional<response> refusal_without_tls(const request& asked) {
+  if (asked.needs_tls_by.empty()) return std::nullopt;
+  return error_response(403, tls_required_reason(asked.needs_tls_by));
 }
 
 std::optional<response> refusal_of(login verdict, const std::string& name, const std::string& foreign_page) {
@@ -31,11 +36,12 @@ std::optional<response> refusal_of(login verdict, const std::string& name, const
     case login::accepted: return std::nullopt;
     // Without the header that makes a browser open its own dialogue over a page for logging in.
     case login::loopback_only:
-      return error_response(401,
-                            "the user " + name + " may log in only from localhost" +
-                                (foreign_page.empty() ? ""
-                                                      : ", and not from a page of " + foreign_page +
-                                                            " unless http.allow_origins lists that origin"));
+      return error_response(
+          401,
+          "the user " + name + " may log in only from localhost" +
+              (foreign_page.empty() ? ", and not through a proxy: add another user with `posthorn users add`"
+                                    : ", and not from a page of " + foreign_page +
+                                          " unless http.allow_origins lists that origin"));
     case login::overloaded: return error_response(503, "too many password checks are pending: try again");
     case login::refused: break;
   }
@@ -82,6 +88,10 @@ void log_in(const broker_view& broker, const claim& who, const request& asked,
 
 void authenticate(const broker_view& broker, const claim& who, const request& asked, login_answer answer) {
   const caller claimed{who.user, who.external};
+  if (auto refused = refusal_without_tls(asked)) {
+    broker.note_refused_login(who.user, asked.remote.to_string());
+    return answer(claimed, std::move(refused));
+  }
   const bool needs_chain =
       !who.is_session && (who.password || !asked.is_of_directory_admin) && broker.has_external_logins();
   if (!needs_chain && uses_registry(who.external.get())) {

@@ -52,8 +52,12 @@ struct caller {
 [[nodiscard]] std::optional<response> refusal_of(login verdict, const std::string& name,
                                                  const std::string& foreign_page = {});
 
-// Returns true if the user guest may log in with this request.
+// Returns true if the request is local: it came from loopback, and neither through a proxy nor from a foreign page.
+// Only such a request may log in as guest.
 [[nodiscard]] bool is_from_this_machine(const request& asked);
+
+// Returns 403 if the request may not log in because it lacks TLS, whatever its credentials are.
+[[nodiscard]] std::optional<response> refusal_without_tls(const request& asked);
 
 // Checks the claim of a request against the local users. Answers with nothing when it is true, else with what the client is told. `broker` outlives the
 // answer.

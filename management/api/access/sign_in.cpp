@@ -46,7 +46,9 @@ std::string cookie_key(const access_registry& access, const administration* node
 // The result may have expired.
 std::optional<session_token> unrevoked_session(const access_registry* access, const request& asked,
                                                const administration* node) {
-  if (asked.cookie.empty() || access == nullptr || access->passes().key().empty()) return std::nullopt;
+  if (asked.cookie.empty() || !asked.needs_tls_by.empty() || access == nullptr ||
+      access->passes().key().empty())
+    return std::nullopt;
   auto session = unsealed(read_cookie(asked, session_cookie()), cookie_key(*access, node));
   if (!session || !access->passes().is_good(*session)) return std::nullopt;
   return session;

@@ -47,7 +47,9 @@ request browser_of(const request& asked) {
           .host = asked.host,
           .is_encrypted = asked.is_encrypted,
           .cookie = asked.cookie,
-          .is_forwarded_https = is_https(asked)};
+          .is_forwarded_https = is_https(asked),
+          .is_forwarded = asked.is_forwarded,
+          .needs_tls_by = asked.needs_tls_by};
 }
 
 std::string read_cookie(const request& asked, const cookie_spec& which) {

@@ -31,6 +31,7 @@ std::variant<live::holder_ptr, response> holder_of(const node_parts& node, const
     return error_response(503, "this node is not available now");
   if (asked.needs_call_token && !is_actor_call(asked))
     return error_response(404, "this port serves only /ws and /actors");
+  if (auto refused = refusal_without_tls(asked)) return std::move(*refused);
   const auto text = call_token_in(asked);
   auto holder = gate->check(text, is_from_this_machine(asked));
   if (!holder) {

@@ -19,7 +19,6 @@ LOCAL = [{**BROWSER, "Host": host} for host in ("localhost:1", "app.localhost", 
 FOREIGN = [{**BROWSER, "Host": host} for host in ("localhost.page.example", "127.0.0.1.page.example", "a.mq.example", "q.example")] + [
     REBOUND,
     {**REBOUND, "User-Agent": "node", "Accept-Language": "*"},
-    {**REBOUND, "X-Forwarded-Proto": "https", "X-Forwarded-Host": "localhost"},
     {"Host": "page.example", "Origin": "http://page.example"},
     {**BROWSER, "Origin": "http://page.example"},
     {**BROWSER, "Origin": "null"}]

@@ -188,11 +188,12 @@ def test_a_copy_of_the_cookie_ends_with_the_sign_out(t):
 
 
 def test_the_cookie_is_secure_behind_a_proxy_that_ends_tls(t):
-    node = t.shared_node()
+    node = t.node()
+    api(node).ask("PUT", "/api/users/anna", {"password": "secret", "tags": "management"})
     for headers, is_secure in (({}, False), ({"X_Forwarded_Proto": "http"}, False), ({"X_Forwarded_Proto": "https"}, True),
                                ({"Forwarded": "for=192.0.2.1;proto=https"}, True), ({"Origin": f"https://127.0.0.1:{node.http_port}"}, True)):
         page = browser(node)
-        equal(page.ask("POST", "/api/session", {"user": "guest", "password": "guest"}, **headers)[0], 200)
+        equal(page.ask("POST", "/api/session", {"user": "anna", "password": "secret"}, **headers)[0], 200)
         equal("; Secure" in page.headers["Set-Cookie"], is_secure, str(headers))
         equal(page.ask("GET", "/api/session", Origin="")[0], 200)
         equal("; Secure" in page.headers["Set-Cookie"], is_secure, f"renewed after {headers}")

@@ -27,11 +27,11 @@ def handshake(flag, login):
     return bytes([0x10, len(body)]) + body, b"\x20\2\0\0"
 
 
-def upgrades(stream, flag, path, origin):
+def upgrades(stream, flag, path, origin, headers=None):
     lines = [f"GET {path} HTTP/1.1", "Host: localhost", "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
              "Sec-WebSocket-Key: " + base64.b64encode(bytes(16)).decode(),
              "Sec-WebSocket-Protocol: " + {"web-mqtt": "mqtt", "web-amqp": "amqp"}.get(flag.rstrip("s"), "v12.stomp"),
-             *([f"Origin: {origin}"] if origin else [])]
+             *([f"Origin: {origin}"] if origin else []), *(f"{name}: {value}" for name, value in (headers or {}).items())]
     stream.write("\r\n".join([*lines, "", ""]).encode())
     stream.flush()
     status = stream.readline()
@@ -40,7 +40,7 @@ def upgrades(stream, flag, path, origin):
     return status.startswith(b"HTTP/1.1 101")
 
 
-def accepts(port, flag, login=GUEST, before=b"", tls=None, path="/ws", origin=None, host="127.0.0.1"):
+def accepts(port, flag, login=GUEST, before=b"", tls=None, path="/ws", origin=None, host="127.0.0.1", headers=None):
     """Returns whether a client of the protocol and transport of `flag` can log in."""
     packet, reply = handshake(flag, login)
     with contextlib.ExitStack() as stack, contextlib.suppress(ConnectionResetError, BrokenPipeError):
@@ -51,7 +51,7 @@ def accepts(port, flag, login=GUEST, before=b"", tls=None, path="/ws", origin=No
         stream = stack.enter_context(sock.makefile("rwb"))
         if not flag.startswith("web-"):
             sock.sendall(packet)
-        elif upgrades(stream, flag, path, origin):
+        elif upgrades(stream, flag, path, origin, headers):
             sock.sendall(bytes([0x82, 0x80 | len(packet), 0, 0, 0, 0]) + packet)
             if stream.read(2)[1:] == b"\x7e":  # The frame's length follows.
                 stream.read(2)

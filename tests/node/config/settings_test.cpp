@@ -224,6 +224,18 @@ TEST_CASE("what --print-config prints is a configuration file that says the same
   CHECK(printed.find("# default") != std::string::npos);
 }
 
+TEST_CASE("a listener is explicit only if it was set, also in a printed configuration", "[settings]") {
+  auto sources = nothing_set();
+  sources.command_line = {
+      {"--tls-certificate", "/node.pem"}, {"--tls-key", "/node.key"}, {"--http", "*:15672"}};
+  const auto loaded = load_settings(sources).value();
+  const auto again = load_settings(nothing_set(), print_config(loaded), file_name).value();
+  for (const auto* values : {&loaded.values, &again.values}) {
+    CHECK_FALSE(values->is_amqp_listen_explicit);
+    CHECK(values->is_http_listen_explicit);
+  }
+}
+
 TEST_CASE("a printed configuration is valid whatever the name of its source file", "[settings]") {
   for (const auto* name : {"caf\xE9.toml", "two\nlines.toml", "a\x15z.toml"}) {
     const auto loaded =
