@@ -143,6 +143,7 @@ def test_cluster(project):
     wait_for_cluster(project)
     for port in (5701, 5702, 5703):
         project.check_amqp(port)
+        equal(project.request(port + 10000, "GET", "/api/overview", login="guest:guest")[0], 401, "a login as guest")
     equal(project.request(15701, "PUT", queue, {"durable": True, "arguments": {"x-queue-type": "quorum"}})[0], 201, "the declaration")
     publish(15701, "first")
     equal(project.request(15701, "GET", queue)[1]["leader"], "mq1", "the queue's leader")

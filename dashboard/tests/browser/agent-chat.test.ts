@@ -67,11 +67,17 @@ async function playFaults(t: TestContext, isBehindNginx: boolean): Promise<void>
   const origins = isBehindNginx ? [] : ['--tokens-allow-origins', `${sites.anna.origin},${sites.bob.origin}`];
   const nodes = await TestNode.startCluster(3, n => ['--tokens', `127.0.0.1:${tokenPorts[n]}`, ...origins]);
   t.after(() => Promise.all(nodes.map(async one => one.stop('SIGKILL').then(() => one.end()))));
-  const killWorker = startProgram(t, folder, 'worker.ts', nodes);
+  // The tokens of guest are not valid through a proxy.
+  const login = isBehindNginx ? { POSTHORN_USER: 'chat', POSTHORN_PASSWORD: 'chat' } : {};
+  if (isBehindNginx) {
+    await nodes[0]!.ask('PUT', 'users/chat', { password: 'chat', tags: '' });
+    await nodes[0]!.ask('PUT', 'permissions/%2F/chat', { configure: '.*', write: '.*', read: '.*' });
+  }
+  const killWorker = startProgram(t, folder, 'worker.ts', nodes, login);
   const urls = tokenPorts.map(port => `ws://127.0.0.1:${port}`);
   for (const { application, tokenMs } of Object.values(sites)) {
     const more = { PORT: application, TOKEN_MS: tokenMs, TOKENS_URL: isBehindNginx ? '/ws' : urls.join() };
-    startProgram(t, folder, 'server.ts', nodes, more);
+    startProgram(t, folder, 'server.ts', nodes, { ...more, ...login });
   }
   const browsers = await Promise.all([launchBrowser(), launchBrowser()]);
   t.after(() => Promise.all(browsers.map(one => one.close())));

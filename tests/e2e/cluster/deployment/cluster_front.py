@@ -9,6 +9,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -24,7 +25,7 @@ from cluster_harness import cluster
 from harness import closes, equal, poll, require, skip
 from machines import PATH, apart, machine, site
 from ports import free_port
-from protocol_listeners import ANNA, GUEST, accepts
+from protocol_listeners import ANNA, GUEST, accepts, with_anna
 from subjects import ROOT
 
 FRONT = os.path.join(ROOT, "deploy/front")
@@ -123,6 +124,23 @@ class data_centre(site):
         poll(f"the proxy listens at {port}", lambda: self.proxy.run("ss", "-Hltn", f"( sport = {port} )"))
 
 
+class lone_machine:
+    """One machine has the proxy and a standalone node, and another has the clients."""
+
+    written, connect, ask, wait_listening = data_centre.written, data_centre.connect, data_centre.ask, data_centre.wait_listening
+
+    def __init__(self, t):
+        self.t = t
+        self.proxy, self.clients = (machine(None, os.path.join(t.directory, name), name, None) for name in ("proxy", "clients"))
+        self.proxy.plug_in(10)
+        self.clients.plug_in(110)
+        self.proxy.run("mount", "-t", "tmpfs", "run", "/run")
+        self.node = self.proxy.call(lambda: with_anna(t.node(options=["--amqp-proxy-trusted", "127.0.0.1"]), "monitoring"))
+
+    def launch(self, where, *command):
+        return data_centre.launch([self.node], where, *command)
+
+
 def shipped(name, *changes):
     with open(os.path.join(FRONT, name), encoding="utf-8") as file:
         text = file.read()
@@ -147,6 +165,8 @@ class balancer:
         self.centre, self.processes = centre, []
 
     def stop(self):
+        if not self.processes:
+            return
         while self.processes:
             process = self.processes.pop()
             os.killpg(process.pid, signal.SIGKILL)
@@ -310,6 +330,32 @@ def in_front(t, proxy_type):
 
 def test_haproxy_balances_in_five_ways_names_clients_and_takes_nodes_out(t):
     in_front(t, haproxy)
+
+
+def beside_a_node(t, proxy_type):
+    """The proxy runs on the node's machine, so all its clients reach the node from loopback."""
+    def work():
+        centre = lone_machine(t)
+        proxy = proxy_type(centre)
+        if proxy_type is nginx:
+            proxy.start_with(shipped("nginx.conf"), nodes=[(f"{name}:5672", f"127.0.0.1:{centre.node.port}") for name in sorted(ALL)])
+        else:
+            proxy.start_with(re.sub(r"mq\d:5672(.*?)( resolvers dns)?$", rf"127.0.0.1:{centre.node.port}\1", shipped("haproxy.cfg"), flags=re.M))
+        centre.wait_listening(15672)
+        equal([centre.ask("GET", "/api/whoami", login=login)[0] for login in ("anna:a secret", "guest:guest")], [200, 401])
+        centre.connect().close()
+        with closes(403, "ACCESS_REFUSED…", "connection"):
+            centre.connect(user="guest", password="guest")
+    needed(proxy_type.__name__)
+    apart(t, work)
+
+
+def test_haproxy_beside_a_node_does_not_let_guest_in(t):
+    beside_a_node(t, haproxy)
+
+
+def test_nginx_beside_a_node_does_not_let_guest_in(t):
+    beside_a_node(t, nginx)
 
 
 def test_haproxy_follows_a_name_to_its_new_address(t):

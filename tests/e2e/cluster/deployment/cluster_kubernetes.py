@@ -91,6 +91,14 @@ def test_the_manifests_fit_the_api_and_the_check_can_fail(t):
     t.note(f"{sum(len(documents(name)) for name in names)} objects against the models of client {module('kubernetes').__version__}; 7 mistakes found")
 
 
+def test_no_manifest_creates_guest(t):
+    """Behind a sidecar or `kubectl port-forward`, every client comes from loopback."""
+    for name in [name[:-5] for name in os.listdir(os.path.join(ROOT, "deploy", "kubernetes"))] + ["manual"]:
+        container = [each for each in documents(name) if "template" in each.get("spec", ())][-1]["spec"]["template"]["spec"]["containers"][0]
+        variables = {each["name"]: each.get("value") for each in container["env"]}
+        equal(variables.get("POSTHORN_ACCESS_DEFAULT_USER"), "admin", name)
+
+
 def members(node):
     return sorted(each["name"] for each in node.api("GET", "cluster")["nodes"])
 
@@ -132,6 +140,7 @@ def test_the_statefulset_forms_drains_and_comes_back_at_other_addresses(t):
         first = formed(kube, pods)
         t.note(f"three pods were one cluster after {time.monotonic() - since:.2f} s")
         equal([each["address"] for each in first["nodes"]], [f"{each.host}:25672" for each in pods])
+        pods[0].api("GET", "whoami", status=401, user="guest:guest")
         send(pods[0], b"before")
         wait_replicated(pods)
         kube.pre_stop(pods[0])
