@@ -19,6 +19,7 @@ LEFT_OUT = {
     "cluster_stored_states.py repeats them on three nodes": ["stored_states."],
     "cluster_watches.py runs tokens and watches on three nodes": ["token_table.", "token_users.", "token_limits.", "watches.", "server_sent_events."],
     "it reads the problems of one process": ["stack_traces."],
+    "cluster_marked.py repeats them on three nodes": ["marked."],
     "they are about the survival of one process": ["user_exceptions."],
     "cluster_conservation.py plays their plans on three nodes": ["conservation."],
     "they move one broker to another": ["migration."],

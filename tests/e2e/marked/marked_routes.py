@@ -1,0 +1,100 @@
+"""Requests to every line of the node's table of routes. A new route needs a change here only if its path has a new parameter."""
+import contextlib
+import http.client
+import itertools
+import json
+import re
+from urllib.parse import quote, urlencode
+
+from every_route import routes
+from harness import equal, require
+from marked_table import ADMINISTRATOR, MARK, reading
+
+PARAMETER = re.compile(r"\{(\w+)\+?\}")
+ACTOR, RUN = "account/" + MARK["actor-id"], "order/" + MARK["run-id"]
+QUERIES = [{}, {"prefix": "account/", "kind": "account", "workflow": "order", "path": "/actors", "roles": "all", "node": "*"},
+           {"name": ACTOR, "path": "/actors/" + ACTOR}, {"name": RUN, "path": "/actors/" + RUN},
+           {"of": "queue", "vhost": MARK["vhost"], "name": MARK["queue"], "family": "queue_coarse_metrics"}]
+WRONG_URI = f"amqp://anna:{MARK['wrong-request']}@127.0.0.1:no-port"
+BODIES = [json.dumps(each) for each in (
+    {},
+    {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto", "routing_key": "key", "properties": {}, "payload": "", "payload_encoding": "string"},
+    {"prefix": "account/"},
+    {"name": "account/public", "type": "fail", "body": {}},
+    {"user": "absent", "password": MARK["wrong-request"], "tags": 7, "value": {"uri": WRONG_URI, "src-uri": WRONG_URI, "dest-uri": WRONG_URI}},
+)] + [f'{{"password": "{MARK["wrong-request"]}" "tags": ""}}']
+
+
+def path_values(site, user):
+    """The values of each parameter. A key with a prefix of the path takes precedence."""
+    def listed(path, field="name"):
+        return [each[field] for each in site.api.ask("GET", path)]
+    private = ["private", MARK["queue"]]
+    return {
+        "vhost": ["/", MARK["vhost"]], "user": [user, "mover"], "node": listed("nodes"), "group": ["1"], "backup": ["1"],
+        "queue": [user, *private, ACTOR, "account.dead", "amq.kept"], "place": ["1"], "stream": [f"{each}.log" for each in private],
+        "topic": [f"{each}.topic" for each in private], "consumer_group": ["none"], "transaction": ["none"],
+        "exchange": ["amq.direct", "amq.default"], "source": ["amq.direct"], "destination": [*private, ACTOR],
+        "/api/bindings kind": ["q"], "/api/bindings key": ["key"], "policy": ["link"], "limit": ["max-queues"],
+        "component": ["shovel", "federation-upstream", "federation-upstream-set"], "name": ["link", "nightly"], "shovel": ["link", "failing"],
+        "connection": listed(f"vhosts/{MARK['vhost']}/connections")[:1], "channel": listed(f"vhosts/{MARK['vhost']}/channels")[:1],
+        "service": ["shop"], "kind id": [ACTOR, RUN, "account/public", "order/public", "account/forgotten"], "kind": ["order"], "id": ["1"],
+        "message": ["fail", "broken", "start"], "query": ["broken", "progress"], "output": ["news"], "key": ["echo", "fail", "start"],
+        "password": [MARK["wrong-request"]], "flag": ["none"], "alarm": ["none"], "port": ["1"], "protocols": ["amqp"], "within": ["1"], "unit": ["days"],
+    }
+
+
+def paths(pattern, values):
+    """Yields the pattern with each combination of values."""
+    prefix = "/".join(pattern.split("/")[:3])
+    choices = []
+    for segment in pattern.replace("{kind}/{id}", "{kind id}").replace("**", "all-vhosts").split("/"):
+        if not segment.startswith("{"):
+            choices.append([segment])
+            continue
+        name = segment.strip("{+}")
+        given = values.get(f"{prefix} {name}") or values.get(name)
+        require(given, f"{pattern}: add a value for {segment} to path_values")
+        choices.append([quote(each, safe="/" * (name == "kind id")) for each in given])
+    return ("/".join(each) for each in itertools.product(*choices))
+
+
+def response_of(client, method, target, headers, given=None):
+    """Returns the status, and the headers with the body. Of a stream, it reads the first event."""
+    client.request(method, target, given, headers)
+    response = client.getresponse()
+    if "event-stream" in response.headers.get("Content-Type", ""):
+        data = next((line for line in response if line.startswith(b"data")), b"")
+        client.close()
+    else:
+        data = response.read()
+    return response.status, response.headers.as_bytes() + data
+
+
+def read_routes(site, user, requests_of):
+    """`requests_of(route)` returns pairs of a query and a body. A path with wrong names gets only the first."""
+    values, statuses = path_values(site, user), {}
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", site.node.http_port, timeout=60)) as client:
+        for route in routes():
+            for path in paths(route.pattern, values):
+                for query, given in requests_of(route):
+                    target = path + "?" * bool(query) + urlencode(query)
+                    status, data = response_of(client, route.method, target, site.headers[user], given)
+                    statuses.setdefault(route.pattern, set()).add(status)
+                    yield reading(user, f"{route.method} {route.pattern}", data, f"{target} {given}")
+    site.statuses[user] = statuses
+
+
+def read_by_get(site, user):
+    return read_routes(site, user, lambda route: [(query, None) for query in QUERIES[:1 if "{" in route.pattern else None]] * (route.method == "GET"))
+
+
+def read_by_changes(site, user):
+    """These requests change the node, so they come last. The administrator sends none that would stop it, or delete anything."""
+    def requests_of(route):
+        if route.method == "GET":
+            return []
+        if route.method == "DELETE" or route.body == "none":
+            return [({}, None)] * (user != ADMINISTRATOR)
+        return [({}, given) for given in BODIES] + [({"plan": ""}, given) for given in BODIES[:2]]
+    return read_routes(site, user, requests_of)
