@@ -77,6 +77,7 @@ envelope_ptr show_failure(const node_context& node, envelope_ptr message, const 
   if (!message || !has_hidden_failure(*message)) return message;
   const auto hidden = failure_chars(message->native()).substr(hidden_failure_prefix.size());
   const auto json = hidden.substr(0, hidden.find('\n')), actor = hidden.substr(hidden.find('\n') + 1);
+  if (node.faults.loud_errors) return with_failure_text(*message, json);
   if (who != nullptr && (who->may_administer() || may.allows(permission::read, actor) ||
                          may.allows(permission::read, std::string{kind_in_name(actor)} + ".dead")))
     return with_failure_text(*message, json);
