@@ -30,6 +30,8 @@ enum class content_kind : std::uint8_t {
   deduplication = 10,
   annotation = 11,
   vhost_content = 12,
+  definition = 13,
+  map_key = 14,
 };
 
 // A ciphertext is this many bytes longer than its plaintext: key id (12), nonce (16) and tag (16).

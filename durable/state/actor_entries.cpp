@@ -1,8 +1,10 @@
 #include "durable/state/actor_entries.hpp"
 
 #include "base/key_ring.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/node_context.hpp"
 #include "persist/tables/actor_encryption.hpp"
+#include "persist/tables/encrypted_map.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -36,7 +38,7 @@ std::vector<actor_entry> actor_entries::stored(const std::string& prefix, const 
   return std::move(*read);
 }
 
-std::optional<actor_entries::value> actor_entries::get(const std::string& key) const {
+std::optional<actor_entries::value> actor_entries::get_stored(const std::string& key) const {
   for (const auto* layer : {&turn_, &open_, &under_way_, &written_}) {
     if (const auto found = layer->values.find(key); found != layer->values.end()) return found->second;
     if (layer->erases(key)) return std::nullopt;
@@ -46,8 +48,8 @@ std::optional<actor_entries::value> actor_entries::get(const std::string& key) c
   return std::move(found.front().value);
 }
 
-std::vector<actor_entry> actor_entries::page(const std::string& prefix, const std::string& from,
-                                             std::size_t count_max) const {
+std::vector<actor_entry> actor_entries::page_stored(const std::string& prefix, const std::string& from,
+                                                    std::size_t count_max) const {
   std::vector<actor_entry> out;
   // Each round merges a window of every layer, so a page costs what it returns and the erasures that it passes.
   auto window = count_max;
@@ -77,8 +79,46 @@ std::vector<actor_entry> actor_entries::page(const std::string& prefix, const st
   return out;
 }
 
+std::optional<encrypted_map> actor_entries::encrypted_map_of(std::string_view key) const {
+  const auto prefix = encrypted_map::prefix_of(key);
+  auto hashing = prefix.empty() ? nullptr : node_.store.keys().for_lookups(default_key_vhost);
+  if (!hashing) return std::nullopt;
+  return encrypted_map{std::move(hashing), path_, prefix,
+                       [this](const std::string& at) { return get_stored(at); }};
+}
+
+std::optional<actor_entries::value> actor_entries::get(const std::string& key) const {
+  if (const auto map = encrypted_map_of(key)) {
+    if (auto found = map->get(key)) return found;
+  }
+  return get_stored(key);
+}
+
+std::vector<actor_entry> actor_entries::page(const std::string& prefix, const std::string& from,
+                                             std::size_t count_max) const {
+  auto clear = page_stored(prefix, from, count_max);
+  const auto map = encrypted_map_of(prefix);
+  if (!map) return clear;
+  return map->page(prefix, from, count_max, std::move(clear));
+}
+
 void actor_entries::set(std::string key, std::optional<value> to) {
-  turn_.values.insert_or_assign(std::move(key), std::move(to));
+  const auto write = [this](std::string at, std::optional<value> next) {
+    turn_.values.insert_or_assign(std::move(at), std::move(next));
+  };
+  const auto map = encrypted_map_of(key);
+  // An earlier leader may have encrypted the map, even if this node's metadata does not allow that yet.
+  if (!map || (!(writes_hashes() && is_upgraded_everywhere(node_.schema)) && map->is_empty()))
+    return write(std::move(key), std::move(to));
+  map->set(key, std::move(to), write);
+  // An erasure would put the clear key into the logs, so there is none without need.
+  if (get_stored(key)) write(std::move(key), std::nullopt);
+}
+
+void actor_entries::erase_prefix(const std::string& prefix) {
+  turn_.erase_prefix(prefix);
+  if (prefix.starts_with(actor_entry::map_tag) && node_.store.keys().has_keys())
+    turn_.erase_prefix(encrypted_map::stored_prefix(prefix));
 }
 
 actor_entries::value actor_entries::index_value(std::string_view index, std::string_view text) const {

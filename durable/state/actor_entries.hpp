@@ -1,6 +1,8 @@
 // The map entries and index values of one durable actor, as its turns see them: those in the store, with the
 // changes of the current turn and of earlier turns that are not readable in the store yet.
 //
+// With encryption, an entry of a map is in an `encrypted_map`, or else still under its clear key until its next write.
+//
 // Threads   the actor's.
 #pragma once
 
@@ -15,6 +17,7 @@
 
 namespace posthorn {
 
+class encrypted_map;
 struct node_context;
 
 class actor_entries {
@@ -30,7 +33,8 @@ public:
                                               std::size_t count_max) const;
   // Without a value, the entry is erased.
   void set(std::string key, std::optional<value> to);
-  void erase_prefix(const std::string& prefix) { turn_.erase_prefix(prefix); }
+  // The prefix must not select only a part of a map.
+  void erase_prefix(const std::string& prefix);
 
   // Returns what an index stores for a value.
   [[nodiscard]] value index_value(std::string_view index, std::string_view text) const;
@@ -58,6 +62,12 @@ private:
     [[nodiscard]] bool erases(std::string_view key) const;
   };
 
+  // Returns nullopt if the store has no key, or if `key` belongs to no map.
+  [[nodiscard]] std::optional<encrypted_map> encrypted_map_of(std::string_view key) const;
+  // These two take keys as they are stored.
+  [[nodiscard]] std::optional<value> get_stored(const std::string& key) const;
+  [[nodiscard]] std::vector<actor_entry> page_stored(const std::string& prefix, const std::string& from,
+                                                     std::size_t count_max) const;
   [[nodiscard]] std::vector<actor_entry> stored(const std::string& prefix, const std::string& from,
                                                 std::size_t count_max) const;
 

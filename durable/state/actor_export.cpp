@@ -2,6 +2,7 @@
 #include "access/service_schemas.hpp"
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
+#include "base/key_ring.hpp"
 #include "base/url.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -12,12 +13,14 @@
 #include "mailbox/message/properties.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/store.hpp"
+#include "persist/tables/encrypted_map.hpp"
 
 #include <capnp/any.h>
 #include <capnp/serialize.h>
 
 #include <algorithm>
 #include <climits>
+#include <set>
 
 namespace posthorn {
 
@@ -71,26 +74,65 @@ std::string state_fields(std::string_view name, const actor_state& stored, const
          base64_string(stored.state);
 }
 
+// Returns the prefixes of the actor's maps, as their clear keys have them.
+result<std::set<std::string>> map_prefixes(const store& from, const std::string& path) {
+  std::set<std::string> out;
+  for (const char tag : {actor_entry::map_tag, actor_entry::encrypted_map_tag}) {
+    const std::string all{tag};
+    for (auto next = all;; next.back() = '\1') {
+      const auto first = from.read_entries({path, all, next, 1});
+      if (!first) return first.error();
+      if (first->empty()) break;
+      const auto& key = first->front().key;
+      next = key.substr(0, key.find('\0')) + '\0';
+      out.insert(actor_entry::map_tag + next.substr(1));
+    }
+  }
+  return out;
+}
+
+result<std::vector<actor_entry>> read_map_page(const store& from, const std::string& path,
+                                               const std::string& prefix, const std::string& first,
+                                               std::size_t count_max) {
+  auto out = from.read_entries({path, prefix, first, count_max});
+  auto hashing = from.keys().for_lookups(default_key_vhost);
+  if (!out || !hashing) return out;
+  std::optional<error> failure;
+  const auto read = [&](const std::string& key) -> std::optional<encrypted_map::value> {
+    auto found = from.read_entries({path, key, key, 1});
+    if (!found) failure = found.error();
+    if (!found || found->empty()) return std::nullopt;
+    return std::move(found->front().value);
+  };
+  auto all =
+      encrypted_map{std::move(hashing), path, prefix, read}.page(prefix, first, count_max, std::move(*out));
+  if (failure) return *failure;
+  return all;
+}
+
 // It reads a few entries at a time, because each may be large.
 result<std::string> map_field(const store& from, const std::string& path, bool is_json) {
   constexpr std::size_t at_once_max = 64;
-  const std::string prefix{actor_entry::map_tag};
   const auto key_text = [is_json](std::string_view key) {
     return json_string(is_json ? std::string{key} : percent_encode(key));
   };
+  const auto prefixes = map_prefixes(from, path);
+  if (!prefixes) return prefixes.error();
   std::string out, open_map;
-  for (auto next = prefix; !next.empty();) {
-    const auto page = from.read_entries({path, prefix, next, at_once_max});
-    if (!page) return page.error();
-    for (const auto& [key, value] : *page) {
-      const auto map = key.substr(1, key.find('\0') - 1);
-      out += map == open_map ? "," : (out.empty() ? "" : "},") + key_text(map) + ":{";
-      out += key_text(key.substr(map.size() + 2)) + ':' +
-             (is_json ? on_one_line(as_text(value)) : base64_string(value));
-      open_map = map;
-      if (out.size() > actor_line::size_max) return too_large_for_line();
+  for (const auto& prefix : *prefixes) {
+    const auto map = prefix.substr(1, prefix.size() - 2);
+    for (auto next = prefix; !next.empty();) {
+      const auto page = read_map_page(from, path, prefix, next, at_once_max);
+      if (!page) return page.error();
+      for (const auto& [key, value] : *page) {
+        out += map == open_map ? "," : (out.empty() ? "" : "},") + key_text(map) + ":{";
+        out += key_text(key.substr(prefix.size())) + ':' +
+               (is_json ? on_one_line(as_text(value)) : base64_string(value));
+        open_map = map;
+        if (out.size() > actor_line::size_max) return too_large_for_line();
+      }
+      next = page->size() == at_once_max ? page->back().key + '\0' : "";
     }
-    next = page->size() == at_once_max ? page->back().key + '\0' : "";
   }
   if (out.empty()) return std::string{R"(,"maps":{})"};
   return (is_json ? R"(,"maps":{)" : R"(,"mapBytes":{)") + out + "}}";

@@ -78,6 +78,8 @@ struct actor_event {
 struct actor_entry {
   // A key is one of these two bytes and a name. That of a map continues with a zero byte and the map's key.
   static constexpr char index_tag = 'i', map_tag = 'm';
+  // See persist/tables/encrypted_map.hpp.
+  static constexpr char encrypted_map_tag = 'h';
   // The first comes before the name of a sorted list. The second is the whole key of the change feed's last revision.
   static constexpr char row_tag = 'l', revision_tag = 'v';
   // See durable/outputs/output_log.hpp.
