@@ -11,6 +11,7 @@ struct claim_kind;
 struct claim_kinds;
 struct close_vhost;
 struct edit_definition;
+struct rewrite_records;
 struct edit_keys;
 struct end_passes;
 struct forget_exchange;
@@ -44,7 +45,7 @@ using access_command =
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
                  keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
                  put_shard_rules, edit_keys, put_release, select_release, remove_service, use_builtin,
-                 edit_definition, note_data_loss, mark_complete_backup>;
+                 edit_definition, rewrite_records, note_data_loss, mark_complete_backup>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };

@@ -87,12 +87,16 @@ result<std::optional<std::string>> default_type_of(const std::optional<std::stri
 
 // Activates an imported parameter if it belongs to a link. An invalid one is kept inactive, unless it would
 // replace a link that runs.
-result<void> import_link(vhost_entry& vhost, const json::object& fields, const link_author& author,
+result<void> import_link(vhost_entry& vhost, json::object& fields, const link_author& author,
                          const user_accounts& users, import_report& report) {
   put_parameter command{vhost.what.name, string_field(fields, "component"), string_field(fields, "name"),
                         json::value{}, author};
   if (!is_link_component(command.component)) return {};
-  if (const auto* value = fields.if_contains("value")) command.value = *value;
+  if (auto* value = fields.if_contains("value")) {
+    if (auto unmasked = unmask_link(vhost, command.component, command.name, *value); !unmasked)
+      return unmasked;
+    command.value = *value;
+  }
   auto failure = fault_of("parameter", command.name);
   if (!failure) {
     const auto active = activate_link(vhost, command, users);
@@ -320,6 +324,11 @@ result<access_answer> access_registry::apply(const edit_keys& c, touched& out) {
   return access_answer::changed;
 }
 
+result<access_answer> access_registry::apply(const rewrite_records& c, touched& out) {
+  out.insert(c.names.begin(), c.names.end());
+  return access_answer::changed;
+}
+
 result<access_answer> access_registry::apply(const put_policy& c, touched& out) {
   if (const auto fault = fault_of("policy", c.value.name)) return *fault;
   bool had = false;
@@ -530,7 +539,8 @@ std::string access_registry::cluster_name() const {
   return {};
 }
 
-result<access_answer> access_registry::apply(const put_parameter& c, touched& out) {
+result<access_answer> access_registry::apply(const put_parameter& given, touched& out) {
+  auto c = given;
   if (const auto fault = fault_of("parameter", c.name)) return *fault;
   bool had = false;
   const auto put_into = [&](json::array& known) {
@@ -556,10 +566,12 @@ result<access_answer> access_registry::apply(const put_parameter& c, touched& ou
     result<void> valid;
     const auto put = edit_vhost(*c.vhost, out, [&](vhost_entry& entry) {
       if (c.value && c.author && is_link_component(c.component)) {
-        valid = activate_link(entry, c, users_);
+        valid = unmask_link(entry, c.component, c.name, *c.value);
+        if (valid) valid = activate_link(entry, c, users_);
       } else {
         deactivate_link(entry, c.component, c.name);
       }
+      entry.encrypted_parameters.clear();
       return valid && put_into(entry.parameters);
     });
     if (!put) return put.error();
@@ -594,13 +606,15 @@ std::size_t access_registry::import_parameters(const import_definitions& c, impo
   };
   std::size_t taken = 0;
   std::map<std::string, vhost_entry> edited;  // Each is copied once, however many parameters it gets.
-  const auto import_one = [&](const json::value& parameter) -> result<void> {
+  const auto import_one = [&](json::value parameter) -> result<void> {
     const auto present = open_vhost(string_field(parameter.get_object(), "vhost"));
     if (!present) return present.error();
     auto& entry = edited.try_emplace((*present)->what.name, **present).first->second;
     auto kept = import_link(entry, parameter.get_object(), c.author, users_, report);
-    if (kept) put_into(entry.parameters, parameter, {"name", "component"});
-    return kept;
+    if (!kept) return kept;
+    put_into(entry.parameters, parameter, {"name", "component"});
+    entry.encrypted_parameters.clear();
+    return {};
   };
   for (const auto& parameter : all.parameters) {
     if (const auto put = import_one(parameter)) {

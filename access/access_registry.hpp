@@ -231,6 +231,10 @@ struct edit_keys {
   std::function<result<wrapped_key>(const wrapped_key* present)> edit;  // gets null if there is none yet
   std::optional<std::string> vhost{};                                   // nullopt: all of them
 };
+// Changes nothing, but touches these records, so that their secrets are encrypted.
+struct rewrite_records {
+  std::set<std::string> names;
+};
 
 // -----------------------------------------------------------------------------------------------------------
 
@@ -245,11 +249,14 @@ struct vhost_entry {
   std::optional<wrapped_key> key{};            // Only the record has it, and no export.
   // Tells it from other virtual hosts that had its name. It is 0 if the first start or an older version created it.
   std::uint64_t identity = 0;
+  // If it is set, the record has this ciphertext of `parameters`, which lack their passwords until it is decrypted.
+  std::string encrypted_parameters{};
 
   [[nodiscard]] bool is_encrypted() const noexcept { return key && key->is_active(); }
 };
 using vhost_entry_ptr = std::shared_ptr<const vhost_entry>;
 
+class key_ring;
 struct group_record;
 
 // The Raft groups that hold the actors of a kind.
@@ -282,6 +289,14 @@ public:
   result<void> replace(std::string_view name, const std::optional<std::string>& text);
   // Names every record that there is.
   [[nodiscard]] touched record_names() const;
+
+  // The *secrets* are the passwords in parameters, and the definitions of schedules and call limits. `restore` and `replace`
+  // need no key, and leave encrypted ones out of this value. It then gives the same records, but must not run links or
+  // schedules, or change them, before `decrypt_secrets`. A change leaves a secret clear until `encrypt_secrets`.
+  [[nodiscard]] touched records_with_clear_secrets() const;
+  // Does nothing while the ring has no active key.
+  void encrypt_secrets(const touched& records, const key_ring& ring);
+  result<void> decrypt_secrets(const touched& records, const key_ring& ring);
 
   [[nodiscard]] const user_accounts& users() const noexcept { return users_; }
   // Null when there is none. One that is being deleted is there.
@@ -386,6 +401,7 @@ private:
   result<access_answer> apply(const claim_kinds& c, touched& out);
   result<access_answer> apply(const put_shard_rules& c, touched& out);
   result<access_answer> apply(const edit_keys& c, touched& out);
+  static result<access_answer> apply(const rewrite_records& c, touched& out);
   result<access_answer> apply(const put_release& c, touched& out);
   result<access_answer> apply(const select_release& c, touched& out);
   result<access_answer> apply(const remove_service& c, touched& out);

@@ -11,12 +11,6 @@
 namespace posthorn {
 namespace {
 
-// The name is empty in the record of the kind itself.
-std::pair<std::string, std::string_view> kind_and_name_in(std::string_view record) {
-  const auto slash = std::min(record.find('/'), record.size());
-  return {std::string{record.substr(1, slash - 1)}, record.substr(std::min(slash + 1, record.size()))};
-}
-
 result<void> check_definition_limits(std::string_view name, const boost::json::object& value,
                                      std::size_t others) {
   constexpr std::size_t depth_max = 32;
@@ -114,19 +108,21 @@ std::vector<std::string> access_registry::definition_names(std::string_view kind
 }
 
 std::optional<std::string> access_registry::builtin_record(std::string_view record) const {
-  const auto [kind, name] = kind_and_name_in(record);
+  const auto [kind, name] = builtin_named_in(record);
   if (name.empty() && revision_of(kind) != 0)
     return json_text(boost::json::object{{"revision", revision_of(kind)}});
   const auto found = find_definition(kind, name);
   if (!found) return std::nullopt;
-  return json_text(boost::json::object{
-      {"revision", found->revision}, {"created", found->created}, {"value", found->value}});
+  boost::json::object out{{"revision", found->revision}, {"created", found->created}};
+  out["value"] = found->encrypted.empty() ? found->value : boost::json::object{};
+  if (!found->encrypted.empty()) out["encrypted"] = json_of_text(found->encrypted);
+  return json_text(out);
 }
 
 // The records of one change arrive in any order.
 result<void> access_registry::replace_builtin_record(std::string_view record,
                                                      std::optional<std::string_view> text) {
-  const auto [kind, name] = kind_and_name_in(record);
+  const auto [kind, name] = builtin_named_in(record);
   if (!text) {
     if (name.empty()) builtins_.erase(kind);
     if (const auto all = builtins_.find(kind); all != builtins_.end()) all->second.by_name.erase(name);
@@ -140,9 +136,10 @@ result<void> access_registry::replace_builtin_record(std::string_view record,
   if (name.empty()) {
     builtins_[kind].revision = fields["revision"].get_int64();
   } else {
-    builtins_[kind].by_name.set(name, std::make_shared<const builtin_definition>(builtin_definition{
-                                          std::move(fields["value"].get_object()),
-                                          fields["created"].get_int64(), fields["revision"].get_int64()}));
+    builtins_[kind].by_name.set(
+        name, std::make_shared<const builtin_definition>(
+                  builtin_definition{std::move(fields["value"].get_object()), fields["created"].get_int64(),
+                                     fields["revision"].get_int64(), string_field(fields, "encrypted")}));
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #include "access/group_record.hpp"
 #include "access/held_copy.hpp"
 #include "access/links/federation_policy.hpp"
+#include "access/links/link_passwords.hpp"
 #include "access/links/vhost_links.hpp"
 #include "access/shard_json.hpp"
 #include "base/answer_field.hpp"
@@ -29,7 +30,7 @@ constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posth
                            later_key = "posthorn-later", passes_key = "posthorn-passes",
                            kinds_key = "posthorn-kinds", shards_key = "posthorn-shards",
                            links_key = "posthorn-links", identity_key = "posthorn-identity",
-                           losses_key = "posthorn-losses";
+                           losses_key = "posthorn-losses", encrypted_key = "posthorn-encrypted";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
@@ -185,6 +186,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   std::uint64_t identity = 0;
   std::shared_ptr<const vhost_links> links;
   std::optional<wrapped_key> wrapped;
+  std::string encrypted;
   if (name.front() == record_kind::user) {
     export_user(rest, content);
     if (content.users.empty()) return std::nullopt;
@@ -196,6 +198,11 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     links = entry->links;
     wrapped = entry->key;
     identity = entry->identity;
+    encrypted = entry->encrypted_parameters;
+    for (auto& parameter : content.parameters) {
+      auto* const value = parameter.get_object().if_contains("value");
+      if (value != nullptr && !encrypted.empty()) replace_passwords(*value, "");
+    }
   } else {
     identity = last_vhost_identity_;
     content.global_parameters = global_parameters_;
@@ -211,6 +218,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   if (is_closing) out.emplace(closing_key, true);
   if (identity != 0) out.emplace(identity_key, identity);
   if (wrapped) out.emplace(wrapped_key::field, wrapped->text());
+  if (!encrypted.empty()) out.emplace(encrypted_key, json_of_text(encrypted));
   if (links) out.emplace(links_key, json_text(links_record(*links)));
   if (name.front() == record_kind::node && !unread_->empty()) out.emplace(unread_key, json_text(*unread_));
   if (name.front() == record_kind::node && !passes_->key().empty()) out.emplace(passes_key, passes_->text());
@@ -302,6 +310,8 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   const auto shards = taken_text(fields, shards_key);
   const auto links = taken_text(fields, links_key);
   const json::value losses = taken_text(fields, losses_key);
+  const auto encrypted = string_field(fields, encrypted_key);
+  fields.erase(encrypted_key);
   const auto wrapped = take_wrapped_key(fields);
   if (!wrapped) return damaged(wrapped.error().text);
   auto content = definitions_in(fields);
@@ -317,6 +327,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       entry.closing = is_closing;
       entry.key = *wrapped;
       entry.identity = identity;
+      entry.encrypted_parameters = encrypted;
       if (const auto read = restore_links(entry, links); !read) return damaged(read.error().text);
       for (const auto& p : content.policies) entry.policies.of(p.kind).set(p.value);
       vhosts_.set(vhost.name, std::make_shared<const vhost_entry>(std::move(entry)));

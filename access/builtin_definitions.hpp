@@ -23,6 +23,8 @@ struct builtin_definition {
   boost::json::object value{};
   // These are the revisions of the kind at the creation and at the last change.
   std::int64_t created = 0, revision = 0;
+  // If it is set, the record has this ciphertext in place of `value`, which is empty until it is decrypted.
+  std::string encrypted{};
 };
 using builtin_definition_ptr = std::shared_ptr<const builtin_definition>;
 

@@ -3,6 +3,7 @@
 
 #include "access/held_copy.hpp"
 #include "access/links/link_definitions.hpp"
+#include "base/key_ring.hpp"
 #include "broker/auth/auth_chain.hpp"
 #include "broker/auth/password_checker.hpp"
 #include "broker/catalog/pending_definitions.hpp"
@@ -110,6 +111,7 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
                        " is damaged and was left as it is: " + restored.error().text);
     }
   }
+  if (auto decrypted = out.decrypt_secrets(out.record_names(), *keys_); !decrypted) return decrypted.error();
   for (const auto& [name, content] : recovered.vhosts) {
     if (!out.find_vhost(name)) (void)out.on(put_vhost{name, {}, {}, {}, true}, touched);
   }
@@ -127,11 +129,16 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   if (recovered.is_restored && has_links_or_schedules(out)) {
     if (auto held = out.on(hold_copy_since(context().clock.date()), touched); !held) return held.error();
   }
+  if (auto followed = follow_keys(out, touched, *keys_); !followed) return followed.error();
+  // In a cluster, the leader of the metadata does this once all members can read the result.
+  if (!settings_.others && keys_->current(default_key_vhost)) {
+    touched.merge(out.records_with_clear_secrets());
+    out.encrypt_secrets(touched, *keys_);
+  }
   if (touched.empty()) return out;
   std::vector<access_record> records;
   for (const auto& name : touched) records.push_back({name, out.record(name)});
   if (auto written = store_->commit({.access = records}); !written) return written.error();
-  if (auto followed = follow_keys(out, touched, *keys_); !followed) return followed.error();
   return out;
 }
 

@@ -118,13 +118,14 @@ result<void> read_uri_address(std::string_view text, link_uri& out) {
   out.host = std::move(parts->host);
   out.port = parts->port_or(usual_amqp_port(out.is_tls));
   out.user = std::move(parts->user);
-  out.password = std::move(parts->password);
+  out.password = secret{std::move(parts->password)};
   if (!is_link_host(out.host)) return refused("the host is not a host name or an IP address");
   if (out.port == 0) return refused("the port must be from 1 to 65535");
   if (out.is_local() && (parts->port || out.is_tls)) return refused("the host is missing");
   if (out.user && (out.user->empty() || out.user->size() > uri_name_size_max))
     return refused("the user must have 1 to 255 bytes");
-  if ((out.user.value_or("") + out.password).find('\0') != std::string::npos)
+  if (out.user.value_or("").find('\0') != std::string::npos ||
+      out.password.reveal().find('\0') != std::string::npos)
     return refused("the user or the password contains a zero byte");
   if (parts->path.size() <= 1) return {};
   const auto path = std::string_view{parts->path}.substr(1);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "base/secret.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -20,7 +21,7 @@ struct link_uri {
   std::uint16_t port = 5672;
   std::string vhost = "/";
   std::optional<std::string> user{};  // If it is missing: guest on another broker, the link's owner here.
-  std::string password{};
+  secret password{};
   std::chrono::seconds heartbeat{10};  // 0: none
   std::chrono::milliseconds connection_timeout{10'000};
   bool is_external = false;  // auth_mechanism=external, or sasl=external

@@ -2,6 +2,8 @@
 
 #include "access/definitions/definitions_entry.hpp"
 #include "access/links/federation_policy.hpp"
+#include "access/links/link_passwords.hpp"
+#include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
@@ -48,12 +50,13 @@ result<void> check_link_rights(const link_parameter& parsed, const std::string& 
   return {};
 }
 
-bool is_set_already(const vhost_entry& vhost, const put_parameter& command) {
-  return std::any_of(vhost.parameters.begin(), vhost.parameters.end(), [&](const json::value& each) {
-    const auto& fields = each.get_object();
-    return says(fields, "name", command.name) && says(fields, "component", command.component) &&
-           fields.at("value") == *command.value;
-  });
+// Returns JSON's null if the parameter is missing.
+json::value stored_link_value(const vhost_entry& vhost, std::string_view component, std::string_view name) {
+  for (const auto& each : vhost.parameters) {
+    if (says(each.get_object(), "name", name) && says(each.get_object(), "component", component))
+      return part(each, "value");
+  }
+  return nullptr;
 }
 
 void put_active_link(vhost_links& links, const std::string& key, active_link link) {
@@ -91,6 +94,12 @@ std::vector<std::string> inactive_links_of(const vhost_entry& vhost) {
   return out;
 }
 
+result<void> unmask_link(const vhost_entry& vhost, std::string_view component, std::string_view name,
+                         json::value& value) {
+  return has_passwords(value) ? unmask_passwords(value, stored_link_value(vhost, component, name))
+                              : result<void>{};
+}
+
 result<void> activate_link(vhost_entry& vhost, const put_parameter& command, const user_accounts& users) {
   expects(command.value && command.author, "an active link has a value and an author");
   const auto& author = *command.author;
@@ -106,7 +115,8 @@ result<void> activate_link(vhost_entry& vhost, const put_parameter& command, con
                    size};
   if (const auto* before = find_active_link(vhost, command.component, command.name)) {
     link.instance = before->instance;
-    if (is_set_already(vhost, command)) link.created_at = before->created_at;
+    if (stored_link_value(vhost, command.component, command.name) == *command.value)
+      link.created_at = before->created_at;
   }
   auto next = vhost.links ? *vhost.links : vhost_links{link_number(author, vhost.what.name, ""), {}};
   put_active_link(next, key, std::move(link));

@@ -37,6 +37,9 @@ struct vhost_links {
 // Names the inactive links and federation policies, such as "shovel 'a'".
 [[nodiscard]] std::vector<std::string> inactive_links_of(const vhost_entry& vhost);
 
+// Puts the link's stored passwords in place of the masks in `value` (access/links/link_passwords.hpp).
+[[nodiscard]] result<void> unmask_link(const vhost_entry& vhost, std::string_view component,
+                                       std::string_view name, boost::json::value& value);
 // Validates the command's value and the rights of its author, and changes nothing on an error. Call it
 // before the value replaces the one in `vhost.parameters`.
 [[nodiscard]] result<void> activate_link(vhost_entry& vhost, const put_parameter& command,

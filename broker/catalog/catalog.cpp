@@ -144,6 +144,7 @@ private:
     a.outcome = step_->next.on(a.request.command, step_->touched);
     step_->next.identify_new_vhosts(*port_->snapshot(), node_.clock.date(), step_->touched);
     encrypt_new_vhosts(step_->next, step_->touched, node_.store.keys());
+    step_->next.encrypt_secrets(step_->touched, node_.store.keys());
     a.is_deletion = a.outcome.has_value() && std::holds_alternative<close_vhost>(a.request.command);
   }
 
@@ -159,6 +160,9 @@ private:
   void publish(access_step& step) override {
     if (step.touched.empty() || step.is_published) return;
     if (!step.after) {
+      auto followed = follow_keys(step.next, step.touched, node_.store.keys());
+      if (followed && step.followed) followed = step.next.decrypt_secrets(step.touched, node_.store.keys());
+      if (!followed) node_.on_fatal(followed.error().text);
       step.until_applied = applying();
       step.before = port_->snapshot();
       step.next.count_version();
@@ -166,8 +170,6 @@ private:
     }
     const auto& before = step.before;
     const auto& after = step.after;
-    if (const auto followed = follow_keys(*after, step.touched, node_.store.keys()); !followed)
-      node_.on_fatal(followed.error().text);
     // A virtual host works before anyone can find it, and nobody finds one that is being deleted.
     each_vhost(step.touched, [&](const std::string& name) {
       const auto had = before->find_vhost(name), has = after->find_vhost(name);

@@ -2,7 +2,7 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/catalog/vhost_keys.hpp"
-#include "broker/interfaces/metadata_log.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/queues/topology/broker_events.hpp"
 
 #include <utility>
@@ -86,6 +86,7 @@ std::vector<access_record> catalog_proposer::try_waiting() {
     // If the next request made the same name anew, the records would not show that anything was deleted.
     if (std::holds_alternative<close_vhost>(command) || std::holds_alternative<remove_user>(command)) break;
   }
+  if (is_upgraded_everywhere(node_.schema)) next.encrypt_secrets(touched, node_.store.keys());
   std::vector<access_record> records;
   for (const auto& name : touched) {
     if (auto text = next.record(name); text != before->record(name))

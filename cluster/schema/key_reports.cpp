@@ -3,7 +3,7 @@
 #include "base/key_ring.hpp"
 #include "base/master_keys.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/interfaces/metadata_log.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/schema/shared_schema.capnp.h"
 
@@ -59,12 +59,27 @@ void key_reports::on_tick() {
       network_.send(one.number, topic::keys, key_report_frame(members.front()));
   }
   if (all->leader != all->self || !open_request_.expired()) return;
-  auto step = next_encryption_step(members, node_.store.keys());
+  auto step = next_step(members);
   if (!step) return;
   const auto request = std::make_shared<bool>();
   open_request_ = request;
   // After a failure, a later tick takes the same step again.
   node_.access->post(access_request{std::move(*step), [request](const result<access_answer>&) {}});
+}
+
+std::optional<access_command> key_reports::next_step(const std::vector<member_keys>& members) {
+  constexpr std::size_t records_in_step_max = 128;
+  const auto& ring = node_.store.keys();
+  if (auto step = next_encryption_step(members, ring)) return std::move(*step);
+  const auto access = node_.access->snapshot();
+  if (access->version() == encrypted_version_ || !ring.current(default_key_vhost) ||
+      !is_upgraded_everywhere(node_.schema))
+    return std::nullopt;
+  auto names = access->records_with_clear_secrets();
+  while (names.size() > records_in_step_max) names.erase(names.begin());
+  if (!names.empty()) return rewrite_records{std::move(names)};
+  encrypted_version_ = access->version();
+  return std::nullopt;
 }
 
 void key_reports::on_frame(node_number from, const frame& what) {

@@ -27,7 +27,7 @@ amqp10_end::amqp10_end(link_uri uri, const std::string& role, const link_spec& s
           .connection_name = spec.connection_name(),
           .mechanism = sasl_mechanism_of(uri_),
           .user = uri_.user.value_or("guest"),
-          .password = uri_.user ? uri_.password : "guest",
+          .password = std::string{uri_.user ? uri_.password.reveal() : "guest"},
           .idle_timeout = static_cast<std::uint32_t>(std::chrono::milliseconds{uri_.heartbeat}.count()),
           .frame_size_max = uri_.frame_size_max,
           .message_size_max = envelope::body_size_max}} {

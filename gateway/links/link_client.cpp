@@ -97,9 +97,9 @@ void link_client::log_in(const method::connection_start& start) {
                 {"connection_name", field_value::of_string(connection_name_)},
                 {"product", field_value::of_string("Posthorn")}},
                properties);
-  const auto response =
-      uri_.is_external ? ""
-                       : '\0' + uri_.user.value_or("guest") + '\0' + (uri_.user ? uri_.password : "guest");
+  const auto response = uri_.is_external ? ""
+                                         : '\0' + uri_.user.value_or("guest") + '\0' +
+                                               std::string{uri_.user ? uri_.password.reveal() : "guest"};
   encode(0,
          method::connection_start_ok{std::as_bytes(std::span{properties}).subspan(sizeof(std::uint32_t)),
                                      uri_.is_external ? "EXTERNAL" : "PLAIN", response, "en_US"},

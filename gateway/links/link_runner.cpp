@@ -146,9 +146,8 @@ namespace {
 
 // Without a user, a link logs in to a host as guest or anonymously. Both are trusted only on loopback.
 bool is_guest_login(const link_uri& uri) {
-  // A null byte separates the fields of SASL PLAIN, so it could hide the name.
-  const bool names_guest =
-      uri.user && (*uri.user == "guest" || (*uri.user + uri.password).find('\0') != std::string::npos);
+  // A zero byte could hide the name in SASL PLAIN, but `parse_link_uri` accepts none.
+  const bool names_guest = uri.user == "guest";
   if (uri.is_local()) return names_guest;
   return uri.skips_sasl || (!uri.is_external && (uri.is_anonymous || !uri.user || names_guest));
 }

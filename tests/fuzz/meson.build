@@ -16,7 +16,7 @@ fuzz_libraries = {
       'access/definitions/topology_definitions.cpp', 'access/definitions/unread_definitions.cpp', 'access/json_term.cpp',
       'access/limits.cpp', 'access/password.cpp', 'access/pattern.cpp', 'access/permissions.cpp', 'access/policy.cpp',
       'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
-      'access/links/link_parameters.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
+      'access/links/link_parameters.cpp', 'access/links/link_passwords.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
       'access/service_json.cpp', 'access/service_manifest.cpp', 'access/service_schemas.cpp', 'access/shard_rule.cpp',
       'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp', 'access/identity.cpp', 'access/user_accounts.cpp',
       'access/output_rule.cpp',

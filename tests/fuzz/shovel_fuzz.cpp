@@ -40,7 +40,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   static const topology local{"/"};
   const std::string_view all{reinterpret_cast<const char*>(data), size};
   const auto spec = spec_of(data[0]);
-  const link_uri uri{.host = "peer", .user = "user", .password = std::string(300, 'p')};
+  const link_uri uri{.host = "peer", .user = "user", .password = secret{std::string(300, 'p')}};
   const std::array ends{end_of(spec, spec.route.source, uri), end_of(spec, spec.route.destination, uri)};
   std::array<std::string, 2> inputs;
   link_session session{spec, {*ends[0], ends[1].get(), nullptr}, link_goal::forward, {}};
@@ -56,7 +56,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       fuzz::require(session.counts().pending <= size, "only received messages are pending");
     }
   } catch (const link_failure& failure) {
-    fuzz::require(std::string_view{failure.what()}.find(uri.password) == std::string_view::npos,
+    fuzz::require(std::string_view{failure.what()}.find(uri.password.reveal()) == std::string_view::npos,
                   "the password is hidden");
   }
   session.close();

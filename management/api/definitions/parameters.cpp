@@ -2,6 +2,7 @@
 // operator policies and links are such; what a file of definitions brought for others is shown, and can be deleted.
 #include "access/definitions/definitions.hpp"
 #include "access/held_copy.hpp"
+#include "access/links/link_passwords.hpp"
 #include "access/links/vhost_links.hpp"
 #include "access/policy.hpp"
 #include "access/quota.hpp"
@@ -31,7 +32,7 @@ bool says(const json::object& entry, std::string_view field, const std::string* 
   return value != nullptr && value->is_string() && std::string_view{value->get_string()} == *wanted;
 }
 
-// The tag monitoring shows all virtual hosts, but not the passwords in their parameters.
+// The tag monitoring shows all virtual hosts, but not their parameters.
 bool may_read_parameters(const call& asked, std::string_view vhost) {
   return asked.who->may_administer() || asked.permissions(vhost)->may_open();
 }
@@ -46,6 +47,8 @@ json::array chosen(const call& asked) {
     if (may_see && says(entry, "component", asked.find("component")) &&
         says(entry, "vhost", asked.find("vhost")) && says(entry, "name", asked.find("name"))) {
       if (is_inactive_link(*asked.access->find_vhost(vhost->get_string()), entry)) entry["inactive"] = true;
+      if (auto* const value = entry.if_contains("value"); value != nullptr && !asked.who->may_administer())
+        replace_passwords(*value, password_mask);
       out.push_back(std::move(each));
     }
   }
@@ -57,7 +60,7 @@ response only_one(json::array found, const std::string& name) {
   return json_response(found.front().get_object());
 }
 
-// Parameters may hold addresses with passwords, so that reading them needs more than reading a policy does.
+// As in RabbitMQ, reading parameters needs more than reading a policy does.
 std::optional<response> refusal_of_reader(const call& asked) {
   if (auto refused = refusal_of(who_may::policymakers_alone, asked)) return refused;
   return asked.find("vhost") == nullptr ? std::nullopt : refusal_of(who_may::in_vhost, asked);

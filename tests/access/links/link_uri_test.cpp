@@ -23,8 +23,8 @@ TEST_CASE("a link's URI has RabbitMQ's parts and options", "[links]") {
           "amqps://a%40b:p%2F:@@[::1]:7/v%2F1?heartbeat=0&connection_timeout=5&auth_mechanism=external"
           "&verify=verify_none&cacertfile=/c%20a&certfile=/c&keyfile=/k&server_name_indication=mq")
           .value();
-  CHECK(full == link_uri{"::1", 7, "v/1", "a@b", "p/:@", 0s, 5ms, true, false, false, "", 131072, true, false,
-                         "/c a", "/c", "/k", "mq"});
+  CHECK(full == link_uri{"::1", 7, "v/1", "a@b", secret{"p/:@"}, 0s, 5ms, true, false, false, "", 131072,
+                         true, false, "/c a", "/c", "/k", "mq"});
   CHECK(full.shown() == "amqps://[::1]:7/v%2F1");
   CHECK(link_uri{}.shown() == "amqp://");
 }

@@ -50,7 +50,7 @@ TEST_CASE("a link's URI carries any password, and the nodes' own paths win", "[m
                               .key = "/my/key"};
   const auto uri = parse_link_uri(link_uri_of(source, "a/b")).value();
   CHECK(uri.user == source.user);
-  CHECK(uri.password == source.password);
+  CHECK(uri.password.reveal() == source.password);
   CHECK(uri.vhost == "a/b");
   CHECK(uri.ca_file == "/node/ca");
   CHECK(uri.certificate_file == "/my/a&b");
