@@ -1,5 +1,6 @@
 #include "access/permissions.hpp"
 
+#include "access/event_exchanges.hpp"
 #include "access/session_queues.hpp"
 #include "base/readable_text.hpp"
 #include "mailbox/queue/kept_letter.hpp"
@@ -232,7 +233,7 @@ answer vhost_access::declare_exchange(std::string_view exchange) const {
   return ask(permission::configure, resource_kind::exchange, exchange);
 }
 answer vhost_access::alternate(std::string_view exchange, std::string_view alternate) const {
-  if (auto refused = ask(permission::read, resource_kind::exchange, exchange)) return refused;
+  if (auto refused = bind_source(exchange)) return refused;
   return ask(permission::write, resource_kind::exchange, alternate);
 }
 answer vhost_access::find_exchange(std::string_view exchange) const {
@@ -246,7 +247,12 @@ answer vhost_access::bind_destination(resource_kind kind, std::string_view name)
   return ask(permission::write, kind, name);
 }
 answer vhost_access::bind_source(std::string_view exchange) const {
-  return ask(permission::read, resource_kind::exchange, exchange);
+  if (auto refused = ask(permission::read, resource_kind::exchange, exchange)) return refused;
+  if (may_monitor_ || !is_event_exchange(permissions_->vhost(), exchange)) return std::nullopt;
+  return refusal{refusal::kind::access_refused,
+                 "read access to exchange " + in_quotes(exchange) + " in vhost '/' refused for user " +
+                     in_quotes(permissions_->user()) +
+                     ": the node's events need the tag monitoring, which `posthorn users tags` sets"};
 }
 answer vhost_access::bind_topic(std::string_view exchange, std::string_view routing_key) const {
   return ask_topic(permission::read, exchange, routing_key);

@@ -149,9 +149,13 @@ class vhost_access {
 public:
   using answer = std::optional<refusal>;
 
-  // Only an administrator has any access to the queue of kept messages.
-  explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions, bool is_administrator = false)
-      : permissions_(std::move(permissions)), is_administrator_{is_administrator} {}
+  // Only an administrator has any access to the queue of kept messages. Only a user who may monitor reads from the
+  // exchanges of access/event_exchanges.hpp.
+  explicit vhost_access(std::shared_ptr<const vhost_permissions> permissions, bool is_administrator = false,
+                        bool may_monitor = false)
+      : permissions_(std::move(permissions)),
+        is_administrator_{is_administrator},
+        may_monitor_{is_administrator || may_monitor} {}
 
   // Each MQTT user has permissions that match the queues of others' sessions. This makes them ineffective.
   void exclude_session_queues() noexcept { has_session_queues_ = false; }
@@ -192,7 +196,7 @@ private:
   [[nodiscard]] answer ask_topic(permission which, std::string_view exchange, std::string_view key) const;
 
   std::shared_ptr<const vhost_permissions> permissions_;
-  bool is_administrator_;
+  bool is_administrator_, may_monitor_;
   bool has_session_queues_ = true;
 };
 

@@ -1,5 +1,6 @@
 #include "broker/publishing/event_exchange.hpp"
 
+#include "access/event_exchanges.hpp"
 #include "actors/supervisor.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
@@ -28,7 +29,9 @@ void publish_event(node_context& node, const supervision_event& event) {
   const auto vhost = node.actors_vhost.lock();
   if (!vhost || node.durable == nullptr) return;
   const auto where = vhost->snapshot();
-  if (where->find_exchange(event_exchange) == nullptr) return;
+  const auto* const exchange = where->find_exchange(actor_event_exchange);
+  // A Kafka topic of this name could be read without a binding, and so without the tag monitoring.
+  if (exchange == nullptr || exchange->topic) return;
   const boost::json::object body{{"path", utf8_text(event.path)},
                                  {"kind", to_string(event.kind)},
                                  {"reason", utf8_text(event.why.reason)},
@@ -40,8 +43,9 @@ void publish_event(node_context& node, const supervision_event& event) {
   properties.type = std::string{event_type};
   std::string encoded;
   encode_properties(properties, encoded);
-  const auto message = make_envelope(event_exchange, event_key(event.path), std::as_bytes(std::span{encoded}),
-                                     false, std::as_bytes(std::span{text}));
+  const auto message =
+      make_envelope(actor_event_exchange, event_key(event.path), std::as_bytes(std::span{encoded}), false,
+                    std::as_bytes(std::span{text}));
   for (const auto& to : node.durable->route(*where, *message, {.chance = node.next_chance()})) {
     arrived one;  // nobody waits for a confirm
     one.unstored.push_back({message, {}, 0});

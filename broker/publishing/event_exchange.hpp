@@ -1,4 +1,4 @@
-// The events of actors are published as messages to this exchange of the virtual host "/". A subscriber has
+// The events of actors are published as messages to `posthorn.events` in the virtual host "/". A subscriber has
 // to declare the exchange and bind a queue to it; without the exchange, nothing is published.
 //
 //   routing key   the actor's path, with dots: "actors.order.7"; dots in names are written as %2E
@@ -13,7 +13,7 @@ namespace posthorn {
 struct node_context;
 struct supervision_event;
 
-inline constexpr std::string_view event_exchange = "posthorn.events", event_type = "ActorEvent";
+inline constexpr std::string_view event_type = "ActorEvent";
 
 [[nodiscard]] std::string event_key(std::string_view path);
 // May be called on any thread, and does not block.

@@ -631,7 +631,8 @@ private:
       for (const auto& change : s.changes) {
         const auto* added = std::get_if<exchange_added>(&change);
         if (added == nullptr) continue;
-        s.next.set_alternate(added->exchange.name, alternate_of(added->exchange, vhost_rules->policies));
+        s.next.set_alternate(added->exchange.name,
+                             alternate_of(port_->name(), added->exchange, vhost_rules->policies));
       }
     }
   }

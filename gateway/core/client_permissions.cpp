@@ -30,13 +30,14 @@ client_permissions::client_permissions(const access_registry& now, std::string_v
                                        std::string_view client_id)
     : version_{now.version()},
       who_{user_of(now.users(), user, external)},
-      in_vhost_{permissions_of(now.users(), user, external, vhost), who_ && who_->may_administer()} {
+      in_vhost_{permissions_of(now.users(), user, external, vhost), who_ && who_->may_administer(),
+                who_ && who_->may_monitor()} {
   if (client_id.empty()) {
     if (!who_ || !who_->may_manage()) in_vhost_.exclude_session_queues();
     return;
   }
   if (auto own = in_vhost_.permissions().for_client(client_id))
-    in_vhost_ = vhost_access{std::move(own), who_ && who_->may_administer()};
+    in_vhost_ = vhost_access{std::move(own), who_ && who_->may_administer(), who_ && who_->may_monitor()};
 }
 
 std::optional<std::string> client_permissions::fault_in(std::span<const std::byte> properties) const {

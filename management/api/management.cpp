@@ -123,7 +123,15 @@ bool sends_to_actor(const route& line) {
 }
 
 // Also those without a login hear whether the path and the method are there.
-bool tells_all(who_may who) noexcept { return who == who_may::operators || who == who_may::any_tag_openly; }
+bool tells_all(who_may who) noexcept {
+  return who == who_may::operators || who == who_may::scrapers || who == who_may::any_tag_openly;
+}
+
+// The labels of metrics name virtual hosts, kinds and services.
+bool needs_login(who_may who, const request& asked) {
+  if (who == who_may::scrapers) return !asked.is_at_metrics_listener && !is_from_this_machine(asked);
+  return who != who_may::anybody;
+}
 
 // Why nobody gets an answer to this request, if that is so: the path or the method is not there, or a body that no one reads is.
 std::optional<response> refusal_of(const route_match& found, const request& asked) {
@@ -146,6 +154,10 @@ response refusal_without_login(const management& m, const route_match& found, co
   if (!tells_all(found.who)) return unauthorized(needed);
   if (found.line != nullptr && m.is_refused(asked)) return refusal_from_elsewhere(asked);
   if (auto refused = refusal_of(found, asked)) return std::move(*refused);
+  if (found.who == who_may::scrapers)
+    return unauthorized(
+        "on this port, metrics need a user with the tag monitoring (`posthorn users tags NAME monitoring`): "
+        "log in, or scrape the port of http.metrics_listen, 15692 by default");
   if (asked.authorization.empty()) return unauthorized(needed);
   return unauthorized(m.node.broker.has_auth_backend("oauth2")
                           ? "the header Authorization must have valid Basic credentials or a Bearer token"
@@ -338,11 +350,12 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
   if (is_logged_in(*m, asked) && !needs_conversion(asked.body))
     return run_logged_in(*m, found, asked, answer);
   // A node that reads its store can check no cookie or token yet, and a 401 would sign the browser out.
-  const bool needs_user = found.who != who_may::anybody || asked.path == "/api/session";
+  const bool is_open = !needs_login(found.who, asked);
+  const bool needs_user = !is_open || asked.path == "/api/session";
   const bool has_token = !asked.cookie.empty() || parse_bearer_authorization(asked.authorization);
   if (needs_user && has_token && !m->node.administration.access())
     return answer(error_response(503, "the node is starting"));
-  if (found.who == who_may::anybody) {
+  if (is_open) {
     if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
     return found.line->run(call{m->node, asked, std::move(found.values), nullptr, nullptr, &m->later},
                            answer);
@@ -579,8 +592,12 @@ deferring_handler make_management(const node_parts& node, run_later later, allow
 
 deferring_handler metrics_of(deferring_handler management) {
   return [management = std::move(management)](const request& asked, const responder& answer) {
-    if (asked.path == "/metrics" || asked.path.starts_with("/metrics/")) return management(asked, answer);
-    answer(error_response(404, "this port serves only /metrics: everything else is on the http.listen port"));
+    if (asked.path != "/metrics" && !asked.path.starts_with("/metrics/"))
+      return answer(
+          error_response(404, "this port serves only /metrics: everything else is on the http.listen port"));
+    auto marked = asked;
+    marked.is_at_metrics_listener = true;
+    management(marked, answer);
   };
 }
 

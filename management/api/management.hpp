@@ -23,7 +23,7 @@ namespace posthorn::http {
 [[nodiscard]] deferring_handler make_management(const node_parts& node, run_later later,
                                                 allowed_origins origins = {},
                                                 passed_handler* for_other_nodes = nullptr);
-// Lets only the requests for metrics through, for a port of their own.
+// Lets only the requests for metrics through, for a port of their own. There, /metrics needs no login.
 [[nodiscard]] deferring_handler metrics_of(deferring_handler management);
 
 // Admits the large bodies of definitions, messages and calls after a login. A client that is rejected need not

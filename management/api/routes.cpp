@@ -38,7 +38,7 @@ constexpr route table[] = {
   // `who may` and `answered` are explained in management/api/core/route.hpp
   // method, pattern                               who may               handler             body; where, in a cluster
   {"GET",    "/healthz",                           anybody,              show_health},
-  {"GET",    "/metrics",                           anybody,              show_metrics},
+  {"GET",    "/metrics",                           scrapers,             show_metrics},
   // These have names of queues, which are not for everybody.
   {"GET",    "/metrics/per-object",                operators,            show_metrics_of_queues},
   {"GET",    "/metrics/detailed",                  operators,            show_detailed_metrics},

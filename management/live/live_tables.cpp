@@ -5,6 +5,7 @@
 #include "base/json_text.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "mailbox/queue/kept_letter.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/api/durable/durable_json.hpp"
 #include "management/api/messaging/client_totals.hpp"
 #include "management/live/live_json.hpp"
@@ -126,6 +127,7 @@ broker_view::range queue_range_of(const live_subscription& want, const live_view
   if (want.node != "*") out.node = want.node;
   // A node knows only its own awake actors, so they have no place in a table of the cluster.
   out.with_actors = want.node.empty();
+  out.is_actor_seen = visible_actors{*viewer.who, viewer.permissions("/")}.filter();
   return out;
 }
 

@@ -297,6 +297,7 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
         (queue == nullptr || queue->role != stream_role::plain || !queue->port || !port_of(*queue).stream))
       return;
     if (!which.node.empty() && node_of(queue) != which.node) return;
+    if (which.is_actor_seen && (queue == nullptr || queue->of_actor) && !which.is_actor_seen(name)) return;
     ++out.unfiltered;
     if (which.chosen && !which.chosen(name)) return;
     ++out.total;

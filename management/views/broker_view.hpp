@@ -202,6 +202,7 @@ public:
     bool is_reverse = false;
     std::string node{};  // only queues that this node owns or leads; empty for all
     bool with_actors = true, only_streams = false;
+    std::function<bool(std::string_view name)> is_actor_seen{};  // null: all are
   };
   struct listed_queues {
     std::vector<queue_summary> queues;

@@ -65,6 +65,7 @@ struct request {
   bool is_forwarded = false;      // It has a header that a reverse proxy adds.
   // Unless it is empty, the request may not log in, because it lacks TLS. It names the setting that would allow that.
   std::string_view needs_tls_by{};
+  bool is_at_metrics_listener = false;
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

@@ -226,4 +226,22 @@ TEST_CASE("what stands in a topic pattern for a name is that name, whatever is i
   CHECK_FALSE(long_name.allows_topic(permission::write, "x", "u.k"));
 }
 
+TEST_CASE("routing the node's events needs the tag monitoring besides read", "[access]") {
+  const auto access_in = [](const char* vhost, const char* read, bool may_monitor) {
+    auto permissions = std::make_shared<vhost_permissions>("u", vhost);
+    REQUIRE(permissions->set({".*", ".*", read}).has_value());
+    return vhost_access{permissions, false, may_monitor};
+  };
+  for (const std::string exchange : {"amq.rabbitmq.event", "posthorn.events"}) {
+    const auto refused = "read access to exchange '" + exchange + "' in vhost '/' refused for user 'u'";
+    const auto untagged = access_in("/", ".*", false);
+    CHECK(said(untagged.bind_source(exchange)) ==
+          refused + ": the node's events need the tag monitoring, which `posthorn users tags` sets");
+    CHECK(untagged.alternate(exchange, "other").has_value());
+    CHECK(said(access_in("/", ".*", true).bind_source(exchange)) == "yes");
+    CHECK(said(access_in("/", "", true).bind_source(exchange)) == refused);
+    CHECK(said(access_in("v", ".*", false).bind_source(exchange)) == "yes");
+  }
+}
+
 }  // namespace permissions_test

@@ -1,5 +1,6 @@
 #include "broker/queues/topology/broker_events.hpp"
 
+#include "access/event_exchanges.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
@@ -15,8 +16,6 @@
 
 namespace posthorn {
 namespace {
-
-constexpr std::string_view broker_event_exchange = "amq.rabbitmq.event";
 
 using text_field = std::pair<const char*, std::string_view>;
 

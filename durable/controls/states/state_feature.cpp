@@ -390,10 +390,16 @@ void call_forget(node_context& node, const control_call& call, const completion&
   const auto after = name_from_json(given.text_or("after"));
   if (!after.empty() && !(is_prefix && after.starts_with(name)))
     throw_invalid("'after' must be the 'next' of the previous page");
-  start_erasure(node,
-                {name, is_prefix, given.flag("allTraces").value_or(false), after, call.by.account,
-                 [by = call.by](std::string_view actor) { require_change(by, actor); }},
-                done);
+  const auto check = [by = call.by](std::string_view actor) {
+    // The error must not name an actor that the user may not read.
+    if (!may_do_everything(by) && !by.may(permission::read, actor))
+      throw call_failure{
+          failure_kind::forbidden,
+          "the user may not read all actors that this would forget"};
+    require_change(by, actor);
+  };
+  start_erasure(
+      node, {name, is_prefix, given.flag("allTraces").value_or(false), after, call.by.account, check}, done);
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "net/http/query.hpp"
 
 #include <algorithm>
@@ -22,7 +23,8 @@ namespace json = boost::json;
 json::array queues_that(const call& asked, const std::function<bool(const queue_summary&)>& fits) {
   json::array out;
   const auto all = asked.node.broker.list_queues(
-      std::nullopt, {.is_seen = [&](std::string_view vhost) { return asked.may_see(vhost); }});
+      std::nullopt, {.is_seen = [&](std::string_view vhost) { return asked.may_see(vhost); },
+                     .is_actor_seen = visible_actors{asked}.filter()});
   if (!all) return out;
   for (const auto& queue : all->queues) {
     if (!fits(queue)) continue;

@@ -9,6 +9,7 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/views/json_body.hpp"
 
 #include <boost/json/array.hpp>
@@ -165,7 +166,7 @@ json::array replicas_as_json(const group_summary& group) {
 }  // namespace
 
 response show_replicas(const call& asked) {
-  const auto queue = asked.node.broker.show_queue(asked["vhost"], asked["queue"]);
+  const auto queue = visible_queue_in_path(asked);
   if (!queue) return error_response(404, "there is no queue '" + asked["queue"] + "'");
   if (const auto* const cluster = if_member(asked.node.cluster)) {
     const auto now = cluster->summary();

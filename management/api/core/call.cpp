@@ -49,7 +49,7 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
   };
   const auto only_administrators = [&] { return only(user.may_administer(), "the tag administrator"); };
   if (who == who_may::anybody || who == who_may::applications) return std::nullopt;
-  if (who == who_may::operators || who == who_may::known_operators) {
+  if (who == who_may::operators || who == who_may::known_operators || who == who_may::scrapers) {
     return is_read ? only(user.may_monitor(), "the tag monitoring") : only_administrators();
   }
   if (!user.may_manage()) return not_allowed("a management tag");

@@ -27,6 +27,7 @@ enum class who_may : std::uint8_t {
   anybody,    // without a login
   operators,  // `monitoring` reads, `administrator` changes; without a login, 404 and 405 are told all the same
   known_operators,     // the same, but without a login nothing is told
+  scrapers,            // anybody on this machine or on the listener for metrics; otherwise like `operators`
   any_tag,             // every user with a tag of the management interface
   any_tag_openly,      // the same; without a login, 404 and 405 are told all the same
   in_vhost,            // the same, where it may enter the virtual host that the path names; 404 elsewhere

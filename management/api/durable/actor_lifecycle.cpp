@@ -31,6 +31,12 @@ auto right_to_forget(const call& asked) {
   };
 }
 
+// It does not name the actor, because the user may not be allowed to see it.
+response prefix_refusal() {
+  return error_response(
+      401, "you may not forget all actors with this prefix: it needs read and configure on each name");
+}
+
 }  // namespace
 
 void search_actors(const call& asked, const responder& answer) {
@@ -74,7 +80,7 @@ void count_actors_to_forget(const call& asked, const responder& answer) {
       const auto names = actors.select(page);
       if (!names) return failure_at_leaders(names.error());
       for (const auto& one : *names) {
-        if (check(one)) return error_response(401, "you may not forget all actors with this prefix");
+        if (check(one)) return prefix_refusal();
       }
       count += names->size();
       const bool is_complete = names->size() < page.count_max;
@@ -112,7 +118,7 @@ void forget_actors(const call& asked, const responder& answer) {
         name ? std::vector{*name} : actors.select({*prefix, after.value_or(""), forgotten_at_once_max});
     if (!names) return failure_at_leaders(names.error());
     for (const auto& one : *names) {
-      if (const auto no = check(one)) return error_response(401, no->text);
+      if (check(one)) return prefix_refusal();
     }
     const auto forgotten = actors.forget(*names);
     if (!forgotten) return failure_at_leaders(forgotten.error());

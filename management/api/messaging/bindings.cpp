@@ -8,6 +8,7 @@
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/object_list.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "net/http/query.hpp"
 
 #include <algorithm>
@@ -55,6 +56,7 @@ struct listed_binding {
 template <class Wanted>
 response bindings_that(const call& asked, Wanted&& is_wanted) {
   const auto snapshots = topologies_of(asked);
+  const visible_actors actors{asked};
   std::vector<listed_binding> found;
   for (const auto& where : snapshots) {
     const auto first = static_cast<std::ptrdiff_t>(found.size());
@@ -65,7 +67,7 @@ response bindings_that(const call& asked, Wanted&& is_wanted) {
         found.push_back({{"", true, queue->name, queue->name}, where.get(), nullptr});
     });
     where->for_each_binding([&](const binding_definition& each) {
-      if (!is_wanted(each)) return;
+      if (!is_wanted(each) || actors.hides(*where, each)) return;
       found.push_back(
           {{each.source, each.kind != destination_kind::exchange, each.destination, each.routing_key},
            where.get(),
@@ -101,7 +103,7 @@ bool names_a_kind(const call& asked) { return asked["kind"] == "e" || asked["kin
 
 response no_binding() { return error_response(404, "there is no such binding"); }
 
-// Null: there is none with the key that the path names.
+// Returns null if no binding has the key that the path names, or the user may not see its actor.
 binding_ptr binding_in_path(const call& asked) {
   const auto where = find_topology(asked, asked["vhost"]);
   const ends between{asked};
@@ -114,7 +116,10 @@ binding_ptr binding_in_path(const call& asked) {
   if (between.source.empty() && where->find_queue(between.destination) != nullptr)
     look_at(given_to(between.destination));
   if (!between.source.empty()) where->for_each_binding(look_at);
-  return out;
+  // Deleting a binding needs write on its destination, and not read.
+  const bool may_delete = !asked.request.is_read() &&
+                          asked.permissions(asked["vhost"])->allows(permission::write, between.destination);
+  return out && !may_delete && visible_actors{asked}.hides(*where, *out) ? nullptr : out;
 }
 
 }  // namespace

@@ -73,7 +73,8 @@ response shown(const std::vector<delayed_summary>& waiting) {
 
 void list_delayed(const call& asked, const responder& answer) {
   // The list shows the ids and routing keys of messages, so it needs the permission to read the exchange.
-  const vhost_access may{asked.permissions(asked["vhost"])};
+  const vhost_access may{asked.permissions(asked["vhost"]), asked.who->may_administer(),
+                         asked.who->may_monitor()};
   if (const auto no = may.bind_source(asked["exchange"]); no && !asked.who->may_administer())
     return answer(error_response(401, no->text));
   const auto which = range_of(asked.request.query);

@@ -9,6 +9,8 @@
 #include "management/api/core/background_request.hpp"
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
+#include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/api/messaging/move_request.hpp"
 
 #include <boost/json/array.hpp>
@@ -74,6 +76,15 @@ json::object to_json(const move_plan& plan) {
   return out;
 }
 
+// Other actors are named by the request, or by messages that the user may read.
+void hide_bound_actors(move_plan& plan, const topology& where, const visible_actors& actors) {
+  std::erase_if(plan.targets, [&](const auto& target) {
+    if (!actors.hides(where, target.first)) return false;
+    plan.to_others += target.second;
+    return true;
+  });
+}
+
 void order_move(const call& asked, const responder& answer, move_kind kind) {
   if (auto no = refusal_to_take(asked, asked["vhost"], asked["queue"])) return answer(std::move(*no));
   auto wanted = move_request_of(asked.request, kind);
@@ -135,15 +146,18 @@ std::optional<response> refusal_to_send_on(const call& asked, move_order& order)
 }
 
 void run_move(const call& asked, const responder& answer, move_request wanted) {
-  answer_by_errand(asked, answer, [wanted = std::move(wanted)](repair_view& repairs) {
-    if (wanted.wants_plan) {
-      const auto plan = repairs.plan(wanted.order);
-      return plan ? json_response(to_json(*plan)) : error_response(plan.error());
-    }
-    const auto move = repairs.start(wanted.order, wanted.wait);
-    if (!move) return error_response(move.error());
-    return json_response(to_json(*move), move->state <= move_state::paused ? 202 : 200);
-  });
+  const auto where = find_topology(asked, wanted.order.which.vhost);
+  answer_by_errand(asked, answer,
+                   [wanted = std::move(wanted), where, actors = visible_actors{asked}](repair_view& repairs) {
+                     if (wanted.wants_plan) {
+                       auto plan = repairs.plan(wanted.order);
+                       if (plan && where) hide_bound_actors(*plan, *where, actors);
+                       return plan ? json_response(to_json(*plan)) : error_response(plan.error());
+                     }
+                     const auto move = repairs.start(wanted.order, wanted.wait);
+                     if (!move) return error_response(move.error());
+                     return json_response(to_json(*move), move->state <= move_state::paused ? 202 : 200);
+                   });
 }
 
 void send_back(const call& asked, const responder& answer) {

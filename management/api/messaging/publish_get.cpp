@@ -15,6 +15,7 @@
 #include "management/api/core/handlers.hpp"
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/api/messaging/routing_plan.hpp"
 #include "management/views/durable_view.hpp"
 #include "management/views/json_body.hpp"
@@ -191,16 +192,21 @@ response plan_response(const call& asked, const publish_order& order) {
   const auto where = find_topology(asked, order.vhost);
   const auto* const exchange = where == nullptr ? nullptr : where->find_exchange(order.exchange);
   if (exchange == nullptr) return error_response(404, "there is no exchange '" + order.exchange + "'");
-  const auto plan = plan_of(*where, *exchange, order.routing_key, order.properties);
+  auto plan = plan_of(*where, *exchange, order.routing_key, order.properties);
+  const visible_actors actors{asked};
   std::vector<std::string> queues;
-  for (const auto& queue : plan.queues) queues.push_back(queue->name);
-  // The default exchange leads to durable actors, too.
+  for (const auto& queue : plan.queues) {
+    if (!queue->of_actor || actors.contains(queue->name)) queues.push_back(queue->name);
+  }
+  std::erase_if(plan.bindings, [&](const binding_ptr& one) { return actors.hides(*where, *one); });
+  std::erase_if(plan.by_chance, [&](const std::string& one) { return actors.hides(*where, one); });
+  // The default exchange leads to durable actors, too, whether or not they exist.
   if (queues.empty() && order.exchange.empty() && order.vhost == "/" && asked.node.durable != nullptr &&
       !is_internal_actor(order.routing_key) && asked.node.durable->knows(order.routing_key))
     queues.push_back(order.routing_key);
   json::array bindings;
   for (const auto& binding : plan.bindings) bindings.push_back(entry_of(*binding, order.vhost));
-  return json_response(json::object{{"routed", !queues.empty()},
+  return json_response(json::object{{"routed", !queues.empty() || !plan.queues.empty()},
                                     {"queues", list_of(queues)},
                                     {"bindings", std::move(bindings)},
                                     {"alternates", list_of(plan.alternates)},

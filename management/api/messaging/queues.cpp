@@ -3,6 +3,7 @@
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/listing.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 
 #include <boost/json/monotonic_resource.hpp>
 #include <boost/json/object.hpp>
@@ -161,6 +162,7 @@ response list_queues(const call& asked) {
   which.is_reverse = wanted->is_reverse;
   which.chosen = wanted->filter();
   if (!asked.who->may_monitor()) which.is_seen = [&](std::string_view name) { return asked.may_see(name); };
+  which.is_actor_seen = visible_actors{asked}.filter();
   auto found = asked.node.broker.list_queues(
       vhost == nullptr ? std::nullopt : std::optional<std::string_view>{*vhost}, which);
   if (!found) return error_response(404, "no virtual host " + *vhost);
@@ -175,7 +177,7 @@ response list_queues(const call& asked) {
 
 void show_queue(const call& asked, const responder& answer) {
   const auto &vhost = asked["vhost"], &name = asked["queue"];
-  const auto queue = asked.node.broker.show_queue(vhost, name);
+  const auto queue = visible_queue_in_path(asked);
   if (!queue) return answer(error_response(404, "no queue " + name + " in virtual host " + vhost));
   auto out = to_json(*queue);
   out["incoming"] = json::array{};

@@ -161,6 +161,7 @@ response check_vhosts(const call& asked) {
     if (part.state == "failed" && path && path->size() > 1) down.insert((*path)[1]);
   }
   if (down.empty()) return check_service(asked);
+  std::erase_if(down, [&asked](const std::string& vhost) { return !asked.may_see(vhost); });
   return json_response(json::object{{"status", "failed"},
                                     {"reason", "Some virtual hosts are down"},
                                     {"virtual-hosts", list_of({down.begin(), down.end()})}},

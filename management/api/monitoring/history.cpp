@@ -7,6 +7,7 @@
 #include "management/api/core/json_answer.hpp"
 #include "management/api/core/other_nodes.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/api/monitoring/history_parts.hpp"
 #include "management/views/history_view.hpp"
 #include "net/http/query.hpp"
@@ -73,8 +74,12 @@ response own_history(const call& asked) {
   const auto query = history_query_of(asked);
   if (!query) return error_response(query.error());
   json::array parts;
+  const auto where = query->of == history_subject::queue ? find_topology(asked, query->vhost) : nullptr;
+  const visible_actors actors{asked};
   for (const auto& name : query->names) {
-    const auto recorded = asked.node.history->find(query->of, query->vhost, name);
+    const auto recorded = where && actors.hides(*where, name)
+                              ? std::nullopt
+                              : asked.node.history->find(query->of, query->vhost, name);
     parts.push_back(recorded ? json::value(history_part(*recorded, query->window, query->metric))
                              : json::value(nullptr));
   }

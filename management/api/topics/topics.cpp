@@ -10,6 +10,7 @@
 #include "management/api/core/object_list.hpp"
 #include "management/api/core/other_nodes.hpp"
 #include "management/api/core/topology_request.hpp"
+#include "management/api/core/visible_actors.hpp"
 #include "management/api/topics/topic_job.hpp"
 
 #include <algorithm>
@@ -127,7 +128,9 @@ response describe_topic(topic_job& job) {
     if (const auto* const one = partition_among(all, *topic, probes[i].partition))
       partitions.push_back(partition_as_json(probes[i].partition, *one, statuses[i]));
   }
+  const visible_actors actors{asked};
   for (const auto& [destination, binding] : kafka::feeds_of(*where, *topic)) {
+    if (actors.hides(*where, *binding)) continue;
     auto feed = binding_as_json(*binding, where->vhost());
     feed["lag"] = feed_lag_of(*binding, statuses);
     if (binding->id == kafka::subscription_binding) feed["subscription"] = true;

@@ -93,8 +93,27 @@ TEST_CASE("health is asked without a user", "[http][api]") {
   CHECK(json::parse(answer.body).at("reason") == "the disk is full");
 }
 
-TEST_CASE("metrics are Prometheus text, and need no user", "[http][api]") {
-  const auto answer = api{}.anonymous("GET", "/metrics");
+TEST_CASE("another host gets metrics only with a login, or at the listener for metrics", "[http][api]") {
+  const api api;
+  const auto refused = api.anonymous("GET", "/metrics");
+  CHECK(refused.status == 401);
+  CHECK(refused.body.find("http.metrics_listen") != std::string::npos);
+  const auto at_listener = [&api](std::string path) {
+    unsigned status = 0;
+    const auto listener =
+        metrics_of([&api](const request& asked, const responder& answer) { answer(api.handle(asked)); });
+    listener({"GET", std::move(path), "", "", "", boost::asio::ip::make_address("10.0.0.1")},
+             [&status](const response& told) { status = told.status; });
+    return status;
+  };
+  CHECK(at_listener("/metrics") == 200);
+  CHECK(at_listener("/metrics/per-object") == 401);
+  CHECK(at_listener("/api/overview") == 404);
+}
+
+TEST_CASE("metrics are Prometheus text, and need no user on this machine", "[http][api]") {
+  const auto answer =
+      api{}.handle({"GET", "/metrics", "", "", "", boost::asio::ip::make_address("127.0.0.1")});
   CHECK(answer.status == 200);
   CHECK(answer.content_type.starts_with("text/plain; version=0.0.4"));
   CHECK(answer.body == "posthorn_up 1\n");
