@@ -15,7 +15,7 @@ from subjects import ROOT
 TABLE = ROOT / "management/api/routes.cpp"
 route = collections.namedtuple("route", "method pattern who body")
 
-# This list does not come from the table: whoever opens a route to all has to say so here, too.
+# This list does not come from the table: whoever opens a route to all has to say so here, too. /metrics is open only on the node's machine.
 OPEN = {"/healthz", "/metrics", "/api/version", "/api/login", "/api/session", "/api/health/checks/is-in-service",
         "/api/health/checks/ready-to-serve-clients", "/api/health/checks/below-node-connection-limit",
         "/api/health/checks/reached-target-cluster-size", "/api/oauth/login", "/api/oauth/callback"}
@@ -25,7 +25,8 @@ NO_TAG, NO_MONITOR, NO_POLICYMAKER = TAGS[:1], TAGS[:3], ("untagged", "managemen
 TOO_WEAK = {"anybody": ((), ()), "operators": (NO_MONITOR, TAGS), "known_operators": (NO_MONITOR, TAGS), "any_tag": (NO_TAG, NO_TAG),
             "any_tag_openly": (NO_TAG, NO_TAG), "in_vhost": (NO_TAG, NO_TAG), "any_tag_reads": (NO_TAG, TAGS),
             "policymakers": (NO_TAG, NO_POLICYMAKER), "policymakers_alone": (NO_POLICYMAKER, NO_POLICYMAKER), "oneself": (TAGS, TAGS),
-            "administrators": (TAGS, TAGS), "vhost_administrators": (TAGS, TAGS), "applications": ((), ())}
+            "administrators": (TAGS, TAGS), "vhost_administrators": (TAGS, TAGS), "applications": ((), ()),
+            "scrapers": ((), ())}
 # Most handlers would take this body, and change something.
 TEMPTING = (b'{"tags": "administrator", "password": "other", "configure": "x", "write": "x", "read": "x", "exchange": "events", "value": 1,'
             b'"pattern": "x", "definition": {"max-length": 1}, "name": "other", "users": ["anna"], "routing_key": "k", "properties": {},'
@@ -98,7 +99,7 @@ class shop:
 
 
 def test_without_credentials(t):
-    equal({line.pattern for line in routes() if line.who == "anybody"}, OPEN)
+    equal({line.pattern for line in routes() if line.who in ("anybody", "scrapers")}, OPEN)
     node = shop(t)
     for line in routes():
         for login in (None, "guest:wrong") if line.pattern not in OPEN else ():
