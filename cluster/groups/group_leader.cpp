@@ -357,7 +357,8 @@ std::size_t group_leader::intended_count() const {
                                : std::min(group_.chosen.size(), keepers);
 }
 
-// Such a group had its content on fewer disks before, and would stand still for as long as the copy takes.
+// Such a group had its content on fewer disks before, and would stand still for as long as the copy takes. It gets
+// no new queues: see `schema::group_for`.
 bool group_leader::sends_large_copy() const {
   return std::ranges::any_of(followers_, [this](const auto& one) {
     const auto& [store, its] = one;

@@ -1,5 +1,6 @@
 // The schema makes journal groups, and puts queues and kinds of durable actors into them.
 #include "access/replica_count.hpp"
+#include "broker/interfaces/upgraded_protocol.hpp"
 #include "cluster/schema/schema.hpp"
 #include "cluster/schema/topology_difference.hpp"
 
@@ -94,9 +95,13 @@ bool schema::seems_to_work(const group_record& group, const std::vector<node_num
 // Gives the group with the fewest queues. A new one is made while the home may have more, or if only that could work.
 group_id schema::group_for(node_number home, unsigned size, const placement& by, schema_effects& out) {
   auto groups = access_.groups();
+  // A group that began on one node confirms from that disk while it sends a large first copy.
+  const auto may_send_first_copy = [this](const group_record& one) {
+    return one.adopts || (image_.protocol >= upgraded_protocol && one.founders.size() == 1 && can_grow(one));
+  };
   std::erase_if(groups, [&](const auto& one) {
-    return one->home != home || one->size != size || one->adopts || !one->kinds.empty() ||
-           !one->chosen.empty() || one->has_partitions != by.is_partition;
+    return one->home != home || one->size != size || !one->kinds.empty() || !one->chosen.empty() ||
+           one->has_partitions != by.is_partition || may_send_first_copy(*one);
   });
   const auto rank = [&](const auto& one) {
     return std::pair{!seems_to_work(*one, by.homes), group_loads_[one->id]};

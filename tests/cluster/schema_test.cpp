@@ -493,6 +493,21 @@ TEST_CASE("a classic queue gets a group only where a copy can exist", "[schema]"
   CHECK((nodes.group_of("q").id != group_id{}) == is_replicated);
 }
 
+TEST_CASE("a new queue avoids a group that began on one node, once a group can begin on three", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.apply(protocol_change{classic_replication_protocol});
+  nodes.value.on_removed(++nodes.index, third, {});
+  nodes.homes = {first, second};
+  for (const auto* name : {"a", "b", "c"}) CHECK(nodes.declare(a_quorum_queue(name)).founders.size() == 1);
+  CHECK(nodes.group_of("c").id == nodes.group_of("a").id);
+  constexpr node_number fourth{3};
+  nodes.restart(fourth);
+  nodes.homes = {first, second, fourth};
+  for (const auto* name : {"d", "e", "f"}) CHECK(nodes.declare(a_quorum_queue(name)).founders.size() == 3);
+  CHECK(nodes.group_of("f").id == nodes.group_of("d").id);
+}
+
 TEST_CASE("a conversion takes only the named queues of its node that should have more replicas", "[schema]") {
   three_nodes nodes;
   nodes.replicate();
