@@ -224,6 +224,8 @@ message_handler::answer actor_handler::with_own_turn(request& asked,
     work(turn);
   } catch (const permanent_failure& e) {
     return of(verdict::rejected, e.what());
+  } catch (const turn_postponed& e) {
+    return {.what = verdict::failed, .why = e.what(), .is_postponed = true};
   } catch (const std::exception& e) {
     return of(verdict::failed, exception_text(e));
   }

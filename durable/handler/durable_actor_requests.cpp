@@ -396,6 +396,8 @@ message_handler::answer actor_handler::only_send(request& asked, const std::func
   node_turn turn{parts};
   try {
     send(turn);
+  } catch (const turn_postponed& e) {
+    return {.what = verdict::failed, .why = e.what(), .is_postponed = true};
   } catch (const std::exception& e) {
     return of(verdict::failed, e.what());
   }

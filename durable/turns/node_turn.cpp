@@ -86,7 +86,7 @@ std::shared_ptr<queue_port> scheduler_for_turn(const node_context& node) {
 void keep_in_turn(const raw_turn::parts& turn, const envelope& message) {
   const auto vhost = turn.node.actors_vhost.lock();
   if (!vhost) throw turn_error{"the node is stopping"};
-  const auto text = "actor '" + turn.name + "' has published it, and no queue or actor had this name";
+  const auto text = "actor '" + turn.name + "' has sent it, and no queue or actor had this name";
   switch (keep(turn.node, *vhost, turn.writes, turn.sent, message,
                {keep_reason::no_queue, message.routing_key(), text}, turn.when.now)) {
     case keep_outcome::kept: return;
@@ -222,6 +222,11 @@ bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
   return !targets.empty();
 }
 
+void node_turn::deliver_or_keep(const envelope_ptr& message) {
+  if (!deliver(message, false, message->routing_key()) && is_kept_without_queue(*message))
+    keep_in_turn(p_, *message);
+}
+
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
   check_send_delay(with.delay);
   // The SDKs name an activity by its kind.
@@ -265,8 +270,7 @@ void node_turn::publish_raw(std::string_view exchange, std::string_view key, con
   if (p_.where.find_exchange(exchange) == nullptr) {
     throw turn_error{"there is no exchange '" + std::string{exchange} + "' to publish to: declare it first"};
   }
-  const auto message = make(exchange, key, m, {});
-  if (!deliver(message, false, key) && is_kept_without_queue(*message)) keep_in_turn(p_, *message);
+  deliver_or_keep(make(exchange, key, m, {}));
 }
 
 void node_turn::publish_change_raw(const typed_message& state, const field_table& headers) {

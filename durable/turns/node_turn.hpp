@@ -86,6 +86,8 @@ private:
                                   const extras& with) const;
   // Returns false if the message would be stored, and has no receiver.
   bool deliver(envelope_ptr message, bool must_exist, std::string_view to);
+  // A message for a missing queue goes to the kept messages. The turn fails if they have no room for it.
+  void deliver_or_keep(const envelope_ptr& message);
   void write_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                       std::chrono::milliseconds period);
 

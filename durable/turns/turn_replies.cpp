@@ -179,7 +179,7 @@ void node_turn::send_reply(envelope_ptr message, std::string_view to) {
     p_.sent.answers_to = std::move(direct);
     return;
   }
-  deliver(std::move(message), false, to);
+  if (!to.empty()) deliver_or_keep(message);
 }
 
 void raw_turn::reply_status(const reply_address& caller, std::string_view type, reply_way way) {

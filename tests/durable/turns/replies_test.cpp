@@ -85,14 +85,14 @@ TEST_CASE_METHOD(client_world, "a reply in a later turn has the format of the re
   CHECK(next().empty());
 }
 
-TEST_CASE_METHOD(client_world, "a caller that has gone does not fail the turn that replies", "[replies]") {
+TEST_CASE_METHOD(client_world, "the reply to a caller that has gone is kept", "[replies]") {
   publish("note/1", "Remind", GENERATE("{}", R"({"period":1})"));
   const auto vhost = node.broker().context().actors_vhost.lock();
   port_of(**vhost->snapshot()->find_queue("back")).post(delete_queue{});
   node.advance(2h);
   REQUIRE(vhost->snapshot()->find_queue("back") == nullptr);
   CHECK(!node.has_state("note/1"));
-  CHECK(node.broker().problems().empty());
+  CHECK(next("amq.kept") == seven);
 }
 
 TEST_CASE_METHOD(world, "a reply that the sender's kind does not handle is dropped", "[replies]") {

@@ -165,3 +165,11 @@ def test_an_actor_loses_neither_its_dead_letters_nor_its_publishes(t):
     for kind, expected in (("relay", ("no_queue", "missing")), ("take", ("no_route", "stock/a"))):
         here.publish("stock/a", [b"{}"], type=kind, content_type="application/json")
         equal(take_kept(here, 1), [(b"{}", *expected)])
+
+
+def test_a_reply_for_a_missing_queue_is_kept_unless_the_broker_has_named_it(t):
+    here = posthorn_site(t)
+    worker(t, here.node, shop(attempts=1)).serve(lambda _, state, __: {"state": (state or 0) + 1, "reply": (state or 0) + 1})
+    for address in ("amq.gen-gone", "answers"):
+        here.publish("stock/a", [b"{}"], type="add", content_type="application/json", reply_to=address)
+    equal(take_kept(here, 1), [(b"2", "no_queue", "answers")])
