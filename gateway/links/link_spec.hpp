@@ -34,9 +34,12 @@ struct link_spec {
                                                                     : "";
   }
   // Returns true if a message stays at the source until the destination's exchange has a route for it. A link from
-  // an exchange only subscribes, so it passes on a publish that may have no subscriber.
+  // an exchange only subscribes, so it passes on a publish that may have no subscriber. The default exchange has no
+  // subscribers: its routing key names a queue.
   [[nodiscard]] bool waits_for_route() const noexcept {
-    return !route.source.exchange && route.options.ack_mode == link_ack_mode::on_confirm && !is_faulty;
+    const bool names_queue = route.destination.exchange && route.destination.exchange->empty();
+    return (!route.source.exchange || names_queue) && route.options.ack_mode == link_ack_mode::on_confirm &&
+           !is_faulty;
   }
   [[nodiscard]] bool deletes_upstream_queue() const noexcept {
     return kind == link_kind::federated_exchange && !upstream.keeps_resources;

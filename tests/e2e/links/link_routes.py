@@ -103,6 +103,17 @@ def test_a_shovel_from_an_exchange_does_not_wait_for_a_subscriber(t):
     wait_counted(here.node, "link_unroutable", 1)
 
 
+def test_a_shovel_from_an_exchange_waits_for_the_queue_that_it_names(t):
+    """[link 12]"""
+    here = posthorn_site(t)
+    here.shovel(src_queue=None, src_exchange="amq.topic", src_exchange_key="#", **to_exchange("jobs", exchange=""))
+    here.wait_link()
+    here.publish("key", numbers(3), "amq.topic")
+    here.wait_problem("s", "'jobs'")
+    here.declare("jobs")
+    here.expect("jobs", numbers(3))
+
+
 def test_a_waiting_shovel_asks_rarely(t):
     """[link 12] It backs off to one message a second. Without that, these retries would take milliseconds."""
     here = posthorn_site(t)
