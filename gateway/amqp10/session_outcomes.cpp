@@ -43,9 +43,9 @@ std::optional<outcome> session::outcome_of(const delivery_state& state) noexcept
 }
 
 void session::answer(std::uint64_t tag, outcome how, const modification_ptr& change) {
-  const auto* const schema = connection_.transport().server().node.context().schema;
-  expects(broker_.answer(channel_, tag, how, gateway::with_kept_rejection(schema, how, change)),
-          "the channel knows every unsettled delivery");
+  const auto& node = connection_.transport().server().node.context();
+  const auto sent = gateway::with_kept_rejection(node, channel_, tag, {how, change});
+  expects(broker_.answer(channel_, tag, sent.how, sent.change), "the channel knows every unsettled delivery");
 }
 
 void session::on_disposition(const disposition_frame& disposition) {
@@ -74,9 +74,9 @@ void session::on_disposition(const disposition_frame& disposition) {
         answer(one.tag, how, *change);
         return true;
       }
-      const auto* const schema = connection_.transport().server().node.context().schema;
-      auto marked = gateway::with_kept_rejection(schema, how, *change);
-      if (auto why = broker_.hold_answer(work->held, channel_, one.tag, how, std::move(marked))) {
+      const auto& node = connection_.transport().server().node.context();
+      auto held = gateway::with_kept_rejection(node, channel_, one.tag, {how, *change});
+      if (auto why = broker_.hold_answer(work->held, channel_, one.tag, held.how, std::move(held.change))) {
         failure = {condition::resource_limit_exceeded, std::move(why->text)};
       } else {
         one.is_enlisted = true;

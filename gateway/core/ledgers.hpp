@@ -113,6 +113,12 @@ public:
     return first_ + open_.size() - 1;
   }
 
+  // Returns null if the client may not answer this tag.
+  [[nodiscard]] const entry* find_open(std::uint64_t tag) const noexcept {
+    const bool is_open = tag >= first_ && tag - first_ < open_.size() && open_[tag - first_].open;
+    return is_open ? &open_[tag - first_] : nullptr;
+  }
+
   // Calls `take(entry)` for what the client answers; false if it may not: an unknown tag, or one answered before [amqp 41].
   template <class Take>
   bool answer(std::uint64_t tag, bool multiple, Take&& take) {
@@ -132,9 +138,7 @@ public:
   // The same answer, given in a transaction: its deliveries are set aside. The tags that it may be about; nothing if the
   // client may not give it.
   [[nodiscard]] std::optional<tag_range> set_aside(std::uint64_t tag, bool multiple) {
-    const bool known =
-        tag == 0 ? multiple : tag >= first_ && tag - first_ < open_.size() && open_[tag - first_].open;
-    if (!known) return std::nullopt;
+    if (tag == 0 ? !multiple : find_open(tag) == nullptr) return std::nullopt;
     tag_range which{multiple ? first_ : tag, tag != 0 ? tag : first_ + open_.size() - 1};
     for (auto n = which.first; n <= which.last; ++n) {
       auto& e = open_[n - first_];

@@ -222,13 +222,13 @@ void session::on_ack(outcome how) {
   // A client of ActiveMQ expects a dead letter, unless it says `requeue:false`.
   const bool expects_dead_letter =
       how == outcome::discarded && is_activemq() && !frame_.headers.find("requeue");
-  const auto change = expects_dead_letter
-                          ? gateway::with_kept_rejection(client_.server().node.context().schema, how)
-                          : nullptr;
   std::optional<refusal> refused;
   const bool is_outstanding = unacked_.take(*id, [&](delivery_id one, bool is_cumulative) {
-    if (within == nullptr) return answer(one, how, change);
-    if (auto why = broker_.hold_answer(within->work, broker_.channel(), one.tag, how, change)) {
+    gateway::modified_outcome sent{how};
+    if (expects_dead_letter)
+      sent = gateway::with_kept_rejection(client_.server().node.context(), broker_.channel(), one.tag, sent);
+    if (within == nullptr) return answer(one, sent.how, sent.change);
+    if (auto why = broker_.hold_answer(within->work, broker_.channel(), one.tag, sent.how, sent.change)) {
       refused = std::move(why);
     } else {
       within->answered.add(one, is_cumulative);

@@ -1,6 +1,7 @@
 """The queue of kept messages in a cluster."""
 from typing import Any
 
+import amqp10_raw
 from behaviours_stage import confirming
 from cluster_harness import cluster
 from harness import equal, poll
@@ -37,3 +38,20 @@ def test_a_mixed_cluster_refuses_what_it_cannot_keep_yet(t: Any, older: Any) -> 
     channel = confirming(group[0].connect().channel())
     poll("the upgraded cluster keeps it", lambda: send(channel, "missing", b"kept") == ["ack"], 60, 0.2)
     equal(take_kept(group[2]), [(b"kept", "no_queue", "missing")])
+
+
+def test_a_mixed_cluster_requeues_a_rejection_that_it_cannot_keep_yet(t: Any, older: Any) -> None:
+    group = cluster(t, start=False)
+    older.start_mixed(group, group[2])
+    channel = confirming(group[2].connect().channel())
+    channel.queue("jobs", durable=True)
+    equal(send(channel, "jobs", b"rejected", b"accepted"), ["ack"] * 2)
+    link = amqp10_raw.connect(group[0].port).session().receiver("/queues/jobs", 2)
+    first, second = link.take(2)
+    first.settle("rejected")
+    second.settle()
+
+    def counts() -> tuple[Any, Any]:
+        queue = group[2].api("GET", "queues/%2F/jobs")
+        return queue.get("messages"), queue.get("messages_unacknowledged")
+    poll("the rejected message waits in its queue", lambda: counts() == (1, 0), 30)
