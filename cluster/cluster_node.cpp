@@ -314,8 +314,8 @@ private:
         std::make_unique<conversions>(conversions::parts{node, *links_, *schema_, *group_, *groups_});
     recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
                                                                  *replicas_, *leads_, queues_->addresses()});
-    successions_ = std::make_unique<successions>(
-        successions::parts{node, *links_, *schema_, *group_, *groups_, *replicas_, *leads_, *recoveries_});
+    successions_ = std::make_unique<successions>(successions::parts{
+        node, *links_, *schema_, *group_, *groups_, *replicas_, *leads_, *recoveries_, directory_});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
     make_calls(node);
     standbys_ = std::make_unique<standby_watch>(

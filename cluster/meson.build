@@ -67,7 +67,7 @@ cluster_cold = static_library('cluster_cold',
   'recovery/recoveries.cpp', 'schema/key_reports.cpp', 'schema/replaced_outboxes.cpp', 'schema/schema_follower.cpp',
   'standby/ack_barrier.cpp',
   'standby/promotion.cpp', 'standby/standby_watch.cpp', 'succession/group_splitter.cpp', 'succession/successions.cpp',
-  'recovery/last_decisions.cpp', 'adoption/conversions.cpp', cluster_schema_headers,
+  'recovery/last_decisions.cpp', 'adoption/conversions.cpp', 'succession/replica_backup.cpp', cluster_schema_headers,
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: cluster_settings)
 cluster_dep = declare_dependency(link_with: [cluster, cluster_cold], dependencies: [cluster_core_dep, durable_dep])
 

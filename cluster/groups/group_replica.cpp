@@ -206,7 +206,10 @@ void group_replica::halt() {
 
 void group_replica::on_ended() {
   expects(is_halted_, "a replica halts before it ends");
-  if (raft_.last_index() > 0) give_up_store("it was removed, and its replica ends");
+  if (copy_ || raft_.last_index() == 0) return;
+  last_end_ = end();
+  last_end_->has = replica_end::content::none;
+  give_up_store("it was removed, and its replica ends");
 }
 
 void group_replica::hand_over(store_id to, group_context::outcome done) {
@@ -410,6 +413,7 @@ bool group_replica::awaits_entry(log_position wanted) const {
 }
 
 replica_end group_replica::end() const {
+  if (last_end_) return *last_end_;
   if (copy_ || raft_.last_index() == 0) {
     const bool is_coming = leader() != store_id{} && is_among(claim_.replicas, node_.nodes.self());
     return {is_coming ? replica_end::content::coming : replica_end::content::none};

@@ -120,6 +120,7 @@ private:
   store_id claimant_{};
   std::vector<asked_hand_over> hand_overs_;
   bool is_halted_ = false;
+  std::optional<replica_end> last_end_;  // what the log had when the group was removed
 };
 
 }  // namespace posthorn::cluster

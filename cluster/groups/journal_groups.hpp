@@ -72,7 +72,7 @@ struct replica_end {
   content has = content::coming;  // coming: the group has not started here, or a copy is in progress
   // The store reflects the entries up to `carried`, and the log ends at `last`.
   std::uint64_t carried = 0, last = 0;
-  // The changes in between, which may never be committed.
+  // The changes in between, which may never be committed. They outlast the log of a group that was removed.
   std::vector<std::shared_ptr<const std::string>> changes{};
   bool is_hopeless = false;  // the voters that are still members cannot form a majority
 };

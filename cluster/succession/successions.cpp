@@ -20,12 +20,24 @@ bool is_listed(const std::vector<T>& all, const T& one) {
   return std::find(all.begin(), all.end(), one) != all.end();
 }
 
+// A recovery replaces a group with one successor, and a split with several.
+bool was_recovered(const access_registry& access, group_id old) {
+  std::set<group_id> successors;
+  for (const auto& group : access.groups()) {
+    auto found = std::ranges::find(group->ancestors, old);
+    if (found == group->ancestors.end()) continue;
+    successors.insert(++found == group->ancestors.end() ? group->id : *found);
+  }
+  return successors.size() == 1;
+}
+
 }  // namespace
 
 successions::successions(parts with)
     : with_{with},
       splitter_{{with.node, with.network, with.members, with.groups, with.leads,
                  [this](succession_change step) { propose(std::move(step)); }}},
+      backup_{{with.node, with.network, with.groups, with.store, with.data_directory}},
       replaced_count_{with.node.system.metrics().counter_singleton(
           "posthorn", "cluster-shards-replaced",
           "Replicas that this node has handed to the successors of a split or recovered shard.", "1", true)} {
@@ -144,6 +156,10 @@ void successions::clear(group_id old, const std::shared_ptr<const access_registr
     for (const auto& kind : group->kinds)
       plan.to.keys[kind] = group->is_shard() ? group->keys.at(kind) : shard_key{};
   }
+  // A simulation has no other threads.
+  const bool may_have_more = plan.to.successors.empty() && with_.store.stored_index(old) != 0 &&
+                             with_.node.simulated == nullptr && was_recovered(*access, old);
+  if (may_have_more && !backup_.save(old)) return;
   const auto name = "Raft group " + std::to_string(old.value);
   in_store_.insert(old);
   const auto on_cleared = [this, old] {

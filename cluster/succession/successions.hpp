@@ -4,7 +4,8 @@
 //   report    it makes the group's final content durable, and tells the metadata. That content ends with the
 //             seal of a split (group_splitter.hpp), or is all that the survivor of a recovery has
 //   pass on   a node that has reported founds the successors, whose actors stay where they are in its store
-//   erase     every other node erases its replica, and may then get copies of the successors
+//   erase     every other node erases its replica, and may then get copies of the successors. After a recovery,
+//             it sets the replica aside first (replica_backup.hpp)
 //
 // All pending steps of a node follow from the group records and its store, so it resumes after a restart.
 //
@@ -13,7 +14,9 @@
 
 #include "cluster/schema/shared_schema.hpp"
 #include "cluster/succession/group_splitter.hpp"
+#include "cluster/succession/replica_backup.hpp"
 
+#include <filesystem>
 #include <set>
 #include <string>
 #include <vector>
@@ -33,6 +36,7 @@ public:
     replica_store& store;
     node_leaderships& leads;
     const recoveries& queues;
+    const std::filesystem::path& data_directory;
   };
   using outcome = std::function<void(const result<bool>&)>;
 
@@ -59,6 +63,7 @@ private:
 
   parts with_;
   group_splitter splitter_;
+  replica_backup backup_;
   caf::telemetry::int_counter* replaced_count_;
   std::set<group_id> to_clear_, cleared_;  // ancestors that this node's store may still have, and the others
   std::set<group_id> in_store_;            // the store is working on these

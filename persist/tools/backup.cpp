@@ -27,7 +27,8 @@ result<std::uint64_t> copy_into(const fs::path& path, const backup_request& requ
                                 const std::function<void(std::uint64_t)>& on_progress) {
   const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
   if (file.get() < 0) return from_errno("cannot create " + path.string());
-  const auto take = [&](std::span<const std::byte> octets) {
+  const auto take = [&](std::span<const std::byte> octets) -> result<void> {
+    if (request.stop.stop_requested()) return refused("the copy was interrupted");
     auto written = write_synced(file.get(), octets, path.string());
     // Nobody reads it again soon.
     (void)::posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);

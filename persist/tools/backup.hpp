@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <stop_token>
 
 namespace posthorn {
 
@@ -24,6 +25,7 @@ struct backup_request {
   std::filesystem::path to;    // made if it is not there; holds no store yet
   std::uint64_t rate_max = 0;  // bytes per second; 0: as fast as the disk takes it
   bool with_segments = true;   // false: the copy lacks the records of topics
+  std::stop_token stop{};      // It interrupts the copy of the tables with an error.
 };
 
 // The size of the copy, in bytes. `on_progress` is called with the bytes written so far, on the thread that calls.

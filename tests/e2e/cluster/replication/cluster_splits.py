@@ -1,6 +1,7 @@
 """Splitting and recovering the shards of durable actors: docs/services/shards.md."""
 import json
 import os
+import pathlib
 import threading
 import time
 
@@ -264,6 +265,10 @@ def test_actors_are_recovered_from_one_replica(t):
     group.start()
     for each in lost:
         poll("it erases its old replica", lambda each=each: "was split or recovered without this node" in each.log(), WITHIN)
+        [folder] = pathlib.Path(each.data_dir, "set-aside").iterdir()
+        exported = t.posthorn("actors", "export", "first", "--from-backup", str(folder))
+        equal(sorted(json.loads(line)["actor"] for line in exported.stdout.splitlines()), names, exported.stderr)
+    require(not pathlib.Path(survivor.data_dir, "set-aside").exists(), "the survivor has set its replica aside")
     wait_for("it has three replicas again", voters, lambda now: len(now) == 3)
     survivor.kill()
     equal({ask(lost[0], name) for name in names[:3] + names[-3:]}, {2})
