@@ -281,7 +281,7 @@ void add_declare(CLI::App& bench, command_context& context, const std::shared_pt
   add_number(*command, "--window", chosen.window, "Maximum pipelined requests in flight (1000)", 1, 100'000);
   command->add_option("--queue-type", chosen.queue_type, "classic, quorum, ... (x-queue-type)")
       ->option_text("TYPE");
-  command->add_option("--name", chosen.name, "Queues are NAME-declare-0 ... (posthorn-bench)")
+  command->add_option("--name", chosen.name, "Prefix of the queues' names (posthorn-bench)")
       ->option_text("NAME");
   command->add_option("--broker-pid", chosen.broker_pid, "Broker process, to report memory per queue in kB")
       ->check(CLI::Range(1, 1 << 30))

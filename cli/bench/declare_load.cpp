@@ -63,6 +63,7 @@ private:
 result<declare_report> run_declare(declare_options options, const declare_observer& observe,
                                    const interruption& interrupted) {
   options.broker.ended_by = &interrupted;
+  options.name = name_for_one_run(options.name);
   auto client = amqp_client::open(options.broker);
   if (!client) return client.error();
   declarer work{options, observe, interrupted, **client};
@@ -74,9 +75,6 @@ result<declare_report> run_declare(declare_options options, const declare_observ
     return {};
   };
   declare_report out;
-  // What is left of a run that was cut short would be found, and not made.
-  declare_phase before;
-  if (auto ok = work.remove("cleared", before); !ok) return ok.error();
   if (auto ok = read_memory(out.before); !ok) return ok.error();
   // An error after an interruption is what it led to.
   if (auto ok = work.declare(0, 1, "declared one by one", out.one_by_one); !ok && !interrupted.is_wished())

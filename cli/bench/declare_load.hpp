@@ -42,7 +42,7 @@ struct declare_report {
 // Called now and then with what is being done, and how many of it are done.
 using declare_observer = std::function<void(const char* what, unsigned done)>;
 
-// The queues NAME-declare-0 ... are removed first, and at the end. Ends early, but in good order, once `interrupted`.
+// The queues get new names in each run, and are removed at its end. Ends early, but in good order, once `interrupted`.
 [[nodiscard]] result<declare_report> run_declare(declare_options options, const declare_observer& observe,
                                                  const interruption& interrupted);
 

@@ -287,14 +287,13 @@ result<load_report> director::load() {
 result<load_report> run_load(load_options options, const load_observer& observe,
                              const interruption& interrupted) {
   options.broker.ended_by = &interrupted;
-  // STOMP and ZMTP cannot delete the queues of an earlier run, whose messages would be counted.
-  if ((options.protocol == load_protocol::stomp || options.protocol == load_protocol::zmtp) && !options.keep)
-    options.name += '-' + std::to_string(now_ns());
+  const auto own_name = name_for_one_run(options.name);
+  if (!options.keep) options.name = own_name;
   const bool has_load = options.producers + options.consumers != 0;
   const std::uint64_t connections =
       std::uint64_t{options.producers} + options.consumers + options.idle.connections;
   if (auto ok = reserve_files(connections); !ok) return ok.error();
-  idle_load idle{options.idle, options.broker, options.name, options.queue_type};
+  idle_load idle{options.idle, options.broker, own_name, options.queue_type};
   const bool has_idle = options.idle.connections + options.idle.queues != 0 || options.idle.broker_pid != 0;
   if (has_idle) {
     const auto connect = [&](unsigned index) { return open_idle_connection(options, index); };

@@ -6,6 +6,7 @@
 #include "mailbox/message/field_table.hpp"
 
 #include <algorithm>
+#include <random>
 
 namespace posthorn {
 
@@ -57,6 +58,15 @@ method::queue_declare durable_queue(std::string_view name, std::string_view argu
   return out;
 }
 
+std::string name_for_one_run(const std::string& name) {
+  constexpr std::string_view letters = "bcdfghjklmnpqrstvwxz0123456789";
+  constexpr int suffix_size = 8;
+  std::random_device chance;
+  auto out = name + '-';
+  for (int i = 0; i < suffix_size; ++i) out += letters[chance() % letters.size()];
+  return out;
+}
+
 result<void> remove_topology(const load_options& options, amqp_client& client) {
   request_pipe pipe{client, options.broker.answer_time, requests_at_once_max};
   for (unsigned i = 0; i < options.queues; ++i) {
@@ -77,9 +87,6 @@ result<void> remove_topology(const load_options& options, amqp_client& client) {
 result<void> make_topology(const load_options& options) {
   auto client = amqp_client::open(options.broker);
   if (!client) return client.error();
-  if (!options.keep) {
-    if (auto ok = remove_topology(options, **client); !ok) return ok;
-  }
   request_pipe pipe{**client, options.broker.answer_time, requests_at_once_max};
   const std::string exchange = exchange_name_of(options);
   if (!exchange.empty()) {

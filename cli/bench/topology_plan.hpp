@@ -18,7 +18,9 @@ namespace posthorn {
 // A durable queue.
 [[nodiscard]] amqp091::method::queue_declare durable_queue(std::string_view name, std::string_view arguments);
 
-// Unless they are to be kept as they are, what has their names is removed first.
+// Appends a random suffix, so that a run deletes only the queues that it has declared itself.
+[[nodiscard]] std::string name_for_one_run(const std::string& name);
+
 [[nodiscard]] result<void> make_topology(const load_options& options);
 [[nodiscard]] result<void> remove_topology(const load_options& options, amqp_client& client);
 

@@ -158,6 +158,15 @@ TEST_CASE("queues can be kept, filled by one run and emptied by the next", "[ben
   CHECK(number(shown.at("total").at("consumed")) == 50);
 }
 
+TEST_CASE("a load neither empties nor deletes a queue that has its name", "[bench]") {
+  fake_amqp_broker broker;
+  CHECK(bench(broker, {"--count", "50", "--consumers", "0", "--keep"}).code == 0);
+  CHECK(number(bench_as_json(broker, {"--count", "10"}).at("total").at("consumed")) == 10);
+  CHECK(broker.seen().queues_left == std::set<std::string>{"posthorn-bench-0"});
+  const auto shown = bench_as_json(broker, {"--count", "50", "--producers", "0", "--keep"});
+  CHECK(number(shown.at("total").at("consumed")) == 50);
+}
+
 TEST_CASE("what the broker does wrong is told, and the exit code says it", "[bench]") {
   const auto with = [](const broker_faults& faults, std::vector<std::string> options = {}) {
     fake_amqp_broker broker{faults};
