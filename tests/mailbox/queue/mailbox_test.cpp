@@ -108,7 +108,8 @@ public:
     }
     return deliveries();
   }
-  // What died since the last look: "1 expired, 3 maxlen". What is only in the store is read there. Each letter finds a way.
+  // Returns the dead letters since the last call, such as "1 expired, 3 maxlen", and reports each as routed. It checks
+  // that the store contains each letter that has no body in memory.
   std::string deaths() {
     std::string text;
     for (const auto& d : fx.dead_letters) {
