@@ -47,7 +47,8 @@ json::array chosen(const call& asked) {
     if (may_see && says(entry, "component", asked.find("component")) &&
         says(entry, "vhost", asked.find("vhost")) && says(entry, "name", asked.find("name"))) {
       if (is_inactive_link(*asked.access->find_vhost(vhost->get_string()), entry)) entry["inactive"] = true;
-      if (auto* const value = entry.if_contains("value"); value != nullptr && !asked.who->may_administer())
+      if (auto* const value = entry.if_contains("value");
+          value != nullptr && !asked.who->may_administer() && !asked.node.is_mask_off)
         replace_passwords(*value, password_mask);
       out.push_back(std::move(each));
     }
