@@ -12,4 +12,4 @@ COMMANDS = {"set_policy": ("set", ()), "set_operator_policy": ("set", ("--operat
 if __name__ == "__main__":
     program, command, *rest = sys.argv[1:]
     verb, more = COMMANDS[command]
-    sys.exit(subprocess.run([program, "policies", verb, "--vhost", "/", *rest, *more], check=False).returncode)
+    sys.exit(subprocess.run([program, "policies", verb, "--vhost", "/", *rest, *more, "--yes"], check=False).returncode)

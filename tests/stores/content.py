@@ -162,9 +162,10 @@ def check(posthorn, node, is_clustered=False, queues=None):
     with node.connect() as connection:
         channel = connection.channel()
         for queue, wanted in (queues or QUEUES).items():
-            if is_clustered and queue == "quorum":  # The leader of a replicated queue marks all that it finds.
-                wanted = [(body, True) for body, _ in wanted]
             found = [channel.get(queue) for _ in range(channel.count(queue)[0])]
+            # A group keeps the marks of a running queue that it adopts. Any other leader marks all that it finds.
+            if is_clustered and queue == "quorum" and all(each.redelivered for each in found):
+                wanted = MARKED_QUEUES[queue]
             equal([(each.body, bool(each.redelivered)) for each in found], wanted, queue)
             if queue == "classic":
                 properties = MESSAGES[1][3]

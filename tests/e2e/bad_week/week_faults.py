@@ -195,7 +195,8 @@ def _restored(week, backup):
 def _require_no_problem(copy):
     """A new cluster copies its groups to all nodes, and spreads their leaders."""
     poll("the restored copy has spread its leaders", lambda: not any(node.api("GET", "cluster")["spreading"] for node in copy.nodes), 180, 0.2)
-    poll("the restored copy has its replicas", lambda: all(each["code"] != "one_replica" for each in copy.ask("GET", "/api/problems")), 180, 0.2)
+    poll("the restored copy has its replicas",
+         lambda: all(each["code"] not in ("one_replica", "unreplicated") for each in copy.ask("GET", "/api/problems")), 180, 0.2)
     # The copy has no clients, so nobody takes from its queues.
     equal([each for each in copy.ask("GET", "/api/problems") if each["code"] != "nobody_takes"], [], "the problems of the restored copy")
 

@@ -147,6 +147,7 @@ def test_delete_after_counts_across_failover_towards_rabbitmq(t):
 def test_full_queues_on_any_node_lose_nothing(t):
     """[link 7]"""
     group, sites = cluster_sites(t, "here")
+    group[0].keep_on_one_node(".*")
     for at, each in enumerate(sites):
         each.declare(f"in{at}", messages=numbers(30))
         sites[at - 1].declare(f"out{at}", rejecting(10) | (QUORUM if at == 0 else {}))

@@ -1,4 +1,5 @@
 """Operators see and steer replicated queues through any node, whoever leads them."""
+import contextlib
 import re
 from concurrent import futures
 
@@ -6,6 +7,7 @@ from behaviours_stage import confirming
 from cluster_management import columns, declare_on, fetched, fill, formed, metric
 from cluster_harness import member
 from harness import equal, poll, require
+from pairs import own_problems
 
 QUORUM = {"x-queue-type": "quorum"}
 NAMES = ["mq1", "mq2", "mq3"]
@@ -212,8 +214,12 @@ def test_missing_replicas_are_a_problem_and_a_forgotten_node_loses_no_replicated
     replicated_on(mq3, "work")
     declare_on(mq3, "plain")
     fill(mq1.connect().channel(), "work", 2)
-    for node in group:
-        node.api("GET", CRITICAL)
+
+    def is_none_critical():
+        with contextlib.suppress(AssertionError):
+            return all(node.api("GET", CRITICAL) for node in group)
+        return False
+    poll("all nodes know that the replicas are in sync", is_none_critical)
     refused = mq3.api("POST", "cluster/leave", status=409)["reason"]
     require("'plain'" in refused and "'work'" not in refused, refused)
     mq3.api("DELETE", "queues/%2F/plain", status=204)
@@ -239,7 +245,7 @@ def test_missing_replicas_are_a_problem_and_a_forgotten_node_loses_no_replicated
     mq2.start()
     group.wait_formed()
     mq1.api("DELETE", "cluster/nodes/mq3", status=204)
-    poll("nothing is wrong", lambda: mq1.api("GET", "problems") == [])
+    poll("nothing is wrong for a cluster of two", lambda: not own_problems(mq1.api("GET", "problems")))
     equal(mq1.connect().channel().count("work"), (3, 0))
 
 

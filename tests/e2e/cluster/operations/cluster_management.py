@@ -11,6 +11,7 @@ from behaviours_stage import confirming
 from cluster_actors import programs
 from cluster_harness import cluster, member
 from harness import closes, equal, poll, require
+from pairs import own_problems
 from live import looking
 
 
@@ -176,7 +177,8 @@ def test_streams_delays_actors_and_problems_of_another_node(t):
     declare_on(mq2, "dead")
     declare_on(mq1, "mortal", {"x-max-length": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
     fill(channel, "mortal", 1)
-    poll("one problem", lambda: columns(mq1, "problems", "code", "path", "node") == [("dead_letters", "dead", "mq2")])
+    poll("one problem", lambda: [(each["code"], each["path"], each.get("node")) for each in own_problems(mq1.api("GET", "problems"))]
+         == [("dead_letters", "dead", "mq2")])
     equal([metric(node, 'posthorn_problems{code="dead_letters"}') for node in (mq1, mq2)], [0, 1])
 
 

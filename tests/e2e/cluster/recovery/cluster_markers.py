@@ -34,7 +34,7 @@ class site:
 
     def new_nodes(self, count, label):
         made = cluster(self.t, count, self.options, actor_markers.ENVIRONMENT, start=False, label=label, listeners=LISTENERS,
-                       one_replica="^(classic|priority|outbox)")
+                       one_replica="^(classic|priority|transient|outbox)")
         for each in made:
             each.binary = ledger_node(self.t)
         return made

@@ -32,6 +32,7 @@ def test_an_old_store_starts_alone_and_then_founds_a_cluster(t):
         equal(first.terminate()[0], 0)
         first.is_clustered = True
         group.start()
+        wait_replicated(first, *content.QUEUES)
         content.check(group[2].posthorn, group[2], is_clustered=True)
         equal({each["node"] for each in group[1].api("GET", "queues")}, {first.name}, "the homes of its queues")
         for node in group:

@@ -89,6 +89,8 @@ def test_each_of_three_nodes_runs_its_share_of_the_turns(t):
     """`--rounds 1000` makes it a million actors."""
     group, count = service_nodes(t, shards=12, options=NO_SPREAD), 1000 * t.rounds(1)
     group.start()
+    # Without this queue, the actors' lines are kept in a Raft group, which takes the place of a shard in a rebalance.
+    group[0].api("PUT", "queues/%2F/turns", {"durable": False, "arguments": {"x-max-length": 0}}, 201)
 
     def turns():
         pattern = r'^posthorn_actor_turn_duration_seconds_count{kind="first"} (\S+)'
