@@ -29,7 +29,7 @@ def reject(here, queue, count):
 
 def wait_removed(here, reason, count):
     line = f'posthorn_messages_removed_total{{reason="{reason}"}} {count}\n'
-    poll(line, lambda: line in here.node.http_get("/metrics")[1], WITHIN)
+    poll(line, lambda: line in here.node.home.http_get("/metrics")[1], WITHIN)
 
 
 def drops_its_connection(here):

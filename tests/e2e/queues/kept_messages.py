@@ -203,7 +203,7 @@ def test_only_administrators_touch_it_and_nobody_writes_to_it(t: Any) -> None:
     equal(take_kept(node), [(b"secret", "no_queue", "missing")])
     channel.call("queue.delete", queue=KEPT)
     equal(send(channel, "missing", b"again"), ["ack"])
-    equal(channel.count(KEPT)[0], 1)
+    wait_for(channel, KEPT, 1)
 
 
 def test_policies_limits_and_exports_ignore_it(t: Any) -> None:
@@ -215,9 +215,11 @@ def test_policies_limits_and_exports_ignore_it(t: Any) -> None:
     api.ask("PUT", "policies/team/all", {"pattern": "", "definition": {"max-length": 1, "message-ttl": 0}}, 201)
     channel = confirming(node.connect(vhost="team").channel())
     equal(send(channel, "missing", b"1", b"2"), ["ack"] * 2)
+    wait_for(channel, KEPT, 2)
     channel.queue("first", durable=True)
     channel.call("queue.delete", queue=KEPT)
     equal(send(channel, "missing", b"3", b"4"), ["ack"] * 2)
+    wait_for(channel, KEPT, 2)
     equal(api.ask("GET", "vhost-limits/team")[0]["used_bytes"], 0)
     shown = api.ask("GET", f"queues/team/{KEPT}")
     equal((shown["type"], shown["messages"], shown.get("policy")), ("classic", 2, None))
