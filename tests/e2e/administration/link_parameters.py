@@ -52,6 +52,29 @@ def test_a_link_needs_the_rights_of_its_author(t):
     require(PATH in log_of(node) and "hidden" not in log_of(node), "the log has the requests without the password")
 
 
+def test_only_administrators_see_passwords_and_a_mask_keeps_one(t):
+    node, anna = t.node(), "anna:word"
+    ask(node, "PUT", "users/anna", {"password": "word", "tags": "policymaker"})
+    ask(node, "PUT", "permissions/%2F/anna", {"configure": ".*", "write": ".*", "read": ".*"})
+
+    def shovel(password, vhost="%2F", **more):
+        return {**SHOVEL, "dest-uri": f"amqp://u:{password}@127.0.0.1:{node.port}/{vhost}", **more}
+    invalid = {"vhost": "/", "component": "federation-upstream", "name": "u", "value": {"uri": "amqp://u:a/hidden@127.0.0.1"}}
+    ask(node, "POST", "definitions", {"parameters": [invalid]})
+    ask(node, "PUT", PATH, {"value": shovel("hidden")}, 201)
+    equal(ask(node, "GET", PATH, user=anna)["value"], shovel("********"))
+    for path in ("parameters", "parameters/shovel", "parameters/federation-upstream/%2F"):
+        require("hidden" not in str(ask(node, "GET", path, user=anna)), f"{path} shows the password to a policymaker")
+        require("hidden" in str(ask(node, "GET", path)), f"{path} hides the password from an administrator")
+
+    changed = {"reconnect-delay": 7}
+    ask(node, "PUT", PATH, {"value": shovel("********", **changed)}, 204, anna)
+    for path, value in ((PATH, shovel("********", "other")), (PATH + "2", shovel("********"))):
+        said = ask(node, "PUT", path, {"value": value}, 400, anna)["reason"]
+        require("write the password itself" in said, said)
+    equal([each["value"] for each in ask(node, "GET", "definitions")["parameters"]], [invalid["value"], shovel("hidden", **changed)])
+
+
 def test_an_imported_link_that_cannot_run_is_kept_and_named(t):
     node = t.node()
     kept = [{**FILE["parameters"][0], "value": {**SHOVEL, "dest-protocol": "mqtt"}}]

@@ -10,14 +10,17 @@ import pathlib
 import re
 import secrets
 import signal
+import tempfile
 import threading
 from urllib.parse import quote
 
 from amqp_raw import closed, gone
+from clocks import DISTANT_CRON
 from cluster_harness import cluster
 from cluster_standby import content
 from harness import equal, poll, require
 from replicas import QUORUM, WITHIN
+from worker_client import actor, manifest, worker
 
 OPTIONS = ["--password-hash", "sha256"]
 
@@ -106,6 +109,42 @@ def finish_rewrap(nodes, new):
     wait_reported(nodes[0], "master_key_in_use", new.id)
     for each in nodes:
         reload(each, new)
+
+
+def define_secrets(t, node, name):
+    """Sets an upstream with the password NAME-password, and a schedule with the input NAME-input."""
+    worker(t, node, manifest("office", actor("diary", "note")))
+    node.api("PUT", f"parameters/federation-upstream/%2F/{name}", {"value": {"uri": f"amqp://u:{name}-password@127.0.0.1:{node.port}"}}, 201)
+    node.api("PUT", f"schedules/{name}", {"cron": DISTANT_CRON, "to": "diary/a", "type": "note", "input": {"text": f"{name}-input"}}, 201)
+    return {f"{name}-password", f"{name}-input"}
+
+
+def exported_of(node, texts):
+    exported = json.dumps(node.api("GET", "definitions"))
+    return {text for text in texts if text in exported}
+
+
+def backed_up_of(t, node, texts):
+    with tempfile.TemporaryDirectory(dir=t.directory) as folder:
+        succeeds(t.posthorn("backup", node.data_dir, os.path.join(folder, "copy")))
+        copied = b"".join(each.read_bytes() for each in pathlib.Path(folder).rglob("*") if each.is_file())
+    return {text for text in texts if text.encode() in copied}
+
+
+def test_passwords_of_links_and_inputs_of_schedules_are_encrypted(t):
+    node = standalone(t)
+    node.start()
+    old = define_secrets(t, node, "older")
+    equal(backed_up_of(t, node, old), old, "in the backup of a store without a key")
+    give(node, master())
+    node.restart()
+    new = define_secrets(t, node, "newer")
+    succeeds(node.posthorn("keys", "rotate", "/"))
+    node.restart()
+    equal(exported_of(node, old | new), old | new)
+    equal([each["name"] for each in node.api("GET", "parameters") if "inactive" not in each], ["older", "newer"])
+    equal(backed_up_of(t, node, old | new), set())
+    equal([text for text in new if is_on_disk(node, text)], [])
 
 
 def test_a_missing_or_wrong_key_changes_no_file(t):

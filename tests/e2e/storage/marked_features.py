@@ -246,7 +246,6 @@ def mqtt_properties(s):
 
 
 def mqtt_retained(s):
-    """The topic of a retained message is a name, and stays visible."""
     def read(node, _):
         with mqtt_clients(s, node) as clients:
             return clients.connect().subscribe(s.name).take()

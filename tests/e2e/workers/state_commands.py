@@ -12,7 +12,7 @@ import threading
 import time
 
 from cluster_harness import cluster, write_secret
-from harness import equal, poll, require
+from harness import equal, poll, require, skip
 from typescript_sdk import worker
 from worker_client import actor, caller, manifest
 from worker_client import worker as bare_worker
@@ -305,6 +305,34 @@ def check_backups(site, commands, options=""):
              "account/gone: it is not in the backup")
     equal(files(), before, "the backups are unchanged")
     equal(list(site.temporary.iterdir()), [])
+
+
+def test_keys_of_maps_are_encrypted_as_they_are_written(t):
+    if t.suite.options.encrypted:
+        raise skip("needs a node without a key")
+    site = bank(t)
+    old, new = ({f"{age}-key-{number:04}": number for number in range(300)} for age in ("clear", "hidden"))
+
+    def keys_in_backup(name):
+        site.run(f"posthorn backup {site.node.data_dir} {name}")
+        stored = b"".join(each.read_bytes() for each in (site.folder / name).rglob("*") if each.is_file())
+        return [age for age in ("clear", "hidden") if f"{age}-key-".encode() in stored]
+
+    def notes():
+        return [list(one["maps"]["notes"].items()) for _, one in sorted(site.export().items())]
+    site.run("posthorn actors import", lines([line("a", 1, maps={"notes": {**old, "last": "before", "more": 0}})]))
+    site.worker.kill()
+    site.node.options += ["--store-key-file", write_secret(os.path.join(t.directory, "master"))]
+    site.node.restart()
+    site.worker, site.client = worker(t, site.node, BANK, "good"), caller(t, site.node)
+    site.run("posthorn actors import", lines([line("b", 1, maps={"notes": dict(reversed(new.items()))})]))
+    site.client.tell("account/a", "note", {"text": "after"})
+    wanted = [[*old.items(), ("last", "after"), ("more", 0)], list(new.items())]
+    poll("clear and encrypted keys are read in order", lambda: notes() == wanted)
+    equal(keys_in_backup("mixed"), ["clear"])
+    site.run("posthorn actors export account/ > all.jsonl && posthorn actors import --replace --yes all.jsonl")
+    equal(notes(), wanted)
+    equal(keys_in_backup("rewritten"), [])
 
 
 def test_an_encrypted_backup_is_exported_with_its_key(t):

@@ -2,8 +2,9 @@
 from cluster_harness import cluster
 from cluster_standby import add_standbys, content, promote, start_following, wait_followed
 from harness import equal, poll, require
-from keys import (OPTIONS, add_master, fails, files_of, finish_rewrap, give, is_on_disk, master, refuses_to_start, reload,
-                  rotate_through_kills, store, stored, succeeds, wait_reported)
+from keys import (OPTIONS, add_master, backed_up_of, define_secrets, exported_of, fails, files_of, finish_rewrap, give, is_on_disk, master,
+                  refuses_to_start, reload, rotate_through_kills, store, stored, succeeds, wait_reported)
+from older_release import upgrade
 from replicas import WITHIN, leader_of, wait_whole
 
 
@@ -78,6 +79,30 @@ def test_encryption_begins_when_the_last_member_has_the_key(t):
     equal(stored(group[0]) | stored(group[1], "tenant"), {"in the clear", "secret 1", "secret 2"})
     group.stop()
     equal([(is_on_disk(each, "in the clear"), is_on_disk(each, "secret ")) for each in group], [(True, False)] * 3)
+
+
+def test_no_member_writes_the_secrets_of_definitions_in_the_clear(t):
+    key = master()
+    group = encrypted_cluster(t, 3, key)
+    texts = define_secrets(t, group[1], "hidden")
+    group[0].restart()
+    poll("all members have the secrets", lambda: all(exported_of(each, texts) == texts for each in group), WITHIN)
+    group.stop()
+    equal([(each, text) for each in group for text in texts if is_on_disk(each, text)], [])
+
+
+def test_an_upgrade_encrypts_the_secrets_of_definitions(t, older):
+    first, _, last = group = cluster(t, 3, OPTIONS, start=False)
+    key = master()
+    for each in group:
+        give(each, key)
+    older.start_mixed(group, last)
+    texts = define_secrets(t, first, "mixed")
+    poll("the older member has the secrets", lambda: exported_of(last, texts) == texts, WITHIN)
+    upgrade(t, group, last)
+    for each in group:
+        poll(f"{each} has encrypted them", lambda each=each: not backed_up_of(t, each, texts), WITHIN, 0.5)
+        equal(exported_of(each, texts), texts)
 
 
 def test_kills_during_rotations_lose_nothing(t):
