@@ -25,8 +25,8 @@ struct dialer::target {
   result<host_and_port> parsed;
   std::vector<tcp::endpoint> endpoints;
   std::size_t endpoint_index = 0;
-  std::size_t key_index =
-      0;  // advances when the node refuses a connection, because it may have the other secret
+  // Advances when the node refuses a connection, because it may have the other secret.
+  std::size_t key_index = 0;
   std::optional<error> round_failure;  // is reported when all endpoints have failed
   attempts lookups;
   std::array<attempts, lane_count> lanes{};

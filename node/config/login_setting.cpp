@@ -183,8 +183,6 @@ void check_logins(settings& values, setting_faults& wrong) {
   const bool has_oauth = names_backend(*steps, auth_source::oauth2);
   if (values.http_oauth_client_id && !has_oauth)
     wrong.add(R"(http.oauth_client_id needs "oauth2" in auth.backends)");
-  if (values.http_oauth_client_id && !values.http_oauth_provider_url && !values.oauth2_issuer)
-    wrong.add("http.oauth_client_id needs auth.oauth2.issuer or http.oauth_provider_url");
   if (!has_oauth && (values.oauth2_issuer || values.oauth2_resource_server_id))
     values.hints.emplace_back(R"([auth.oauth2] has no effect: add "oauth2" to auth.backends)");
   if (!names_backend(*steps, auth_source::ldap) && !values.ldap_servers.empty())
