@@ -2,6 +2,7 @@
 #include "base/json_parse.hpp"
 #include "broker/interfaces/actor_names.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/node_context.hpp"
 #include "broker/publishing/hidden_failures.hpp"
 #include "broker/queues/writing/outgoing.hpp"
@@ -171,7 +172,8 @@ bool node_turn::reply_to_recorded(const reply_address& own, const typed_message&
 }
 
 void node_turn::send_reply(envelope_ptr message, std::string_view to) {
-  if (quotes_exception(*message) && leads_to_client(p_.where, to)) [[unlikely]]
+  // A member of the previous release could not show the text to an administrator, or log it.
+  if (quotes_exception(*message) && leads_to_client(p_.where, to) && is_upgraded_everywhere(p_.node.schema))
     message = hide_failure(std::move(message), p_.name);
   if (auto direct = is_name_of_client(to) ? nullptr : p_.node.answers.load();
       direct && direct->is_address(to)) {
