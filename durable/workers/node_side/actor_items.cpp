@@ -3,6 +3,7 @@
 #include "access/definitions/topology_definitions.hpp"
 #include "base/url.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/publishing/hidden_failures.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/state/known_senders.hpp"
 #include "mailbox/message/properties.hpp"
@@ -43,7 +44,8 @@ boost::json::object message_fields(const turn_request& request, item& task) {
     out["contentType"] = text_property(properties, property::content_type).value_or("");
   if (request.message.attempts != 0) out["attempts"] = request.message.attempts;
   if (!request.caller.to.empty()) out["caller"] = request.caller.text();
-  if (const auto user = user_of(message); !user.empty()) out.emplace("user", user);
+  if (const auto user = user_of(message); !user.empty() && !has_hidden_failure(message))
+    out.emplace("user", user);
   if (request.is_answer) out["answers"] = correlation_id_of(properties).value_or("");
   if (!request.traceparent.empty()) out["traceparent"] = request.traceparent;
   if (!message.exchange().empty()) {
