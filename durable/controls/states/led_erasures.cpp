@@ -206,6 +206,7 @@ public:
 
   // Returns true for a dead letter of the fresh actor: see letter_eraser.hpp.
   [[nodiscard]] bool spares(const std::string& actor, const envelope& letter) const {
+    if (names_.at(actor).empty()) return false;
     const auto headers = decode_table(headers_of(letter.properties()));
     const auto* const id = headers ? headers->find(actor_erasure::spared_header) : nullptr;
     return id != nullptr && as_string(*id) == names_.at(actor);
