@@ -51,10 +51,10 @@ export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefi
         </p>
       )}
       <p>
-        State, reminders, events, maps and index values are erased. Later messages go to a fresh actor of the same name.
-        So do waiting ones, unless you erase them.
+        State, reminders, events, maps, index values, recorded replies and dead letters are erased. Later messages go to
+        a fresh actor of the same name. So do waiting ones, unless you erase them.
       </p>
-      <Flag name="all_traces" label="Also erase recorded replies, waiting messages, dead letters and child runs" />
+      <Flag name="all_traces" label="Also erase waiting messages and child runs" />
       {done > 0 && <p role="status">{counted(done, 'actor')} forgotten so far.</p>}
     </Sheet>
   );

@@ -184,7 +184,7 @@ longTest('a user who may only read can export, and is offered no change', async 
 longTest('forgetting can erase all traces', async () => {
   const { page } = await look(node, '/actors?actor=account/n3');
   await button(page, 'Forget…').click();
-  await page.getByLabel('Also erase recorded replies').check();
+  await page.getByLabel('Also erase waiting messages').check();
   await page.getByLabel('To confirm').fill('account/n3');
   const [request] = await Promise.all([page.waitForRequest('**/api/actors/forget'), button(page, 'Forget it').click()]);
   assert.deepEqual(request.postDataJSON(), { name: 'account/n3', all_traces: true });

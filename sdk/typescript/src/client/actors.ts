@@ -60,7 +60,7 @@ export interface SweepOptions extends WaitOptions {
 }
 
 export interface ForgetOptions extends WaitOptions {
-  /** Also erases recorded replies, waiting and delayed messages, dead letters, and the children of a run. */
+  /** Also erases waiting and delayed messages, and the children of a run. */
   allTraces?: boolean;
 }
 

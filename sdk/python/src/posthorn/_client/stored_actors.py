@@ -138,7 +138,7 @@ class AsyncActors:
 
         Args:
             kind: The class of an actor, a workflow, or the name of either.
-            all_traces: Also erases recorded replies, waiting and delayed messages, dead letters, and a run's children.
+            all_traces: Also erases waiting and delayed messages, and a run's children.
         """
         name = address_of(kind, id)
         reply = await self._requests.stored_state("forget", "idempotent", name=name, allTraces=all_traces)
