@@ -231,7 +231,11 @@ private:
     constexpr std::uint16_t usual_port = 15692;
     const auto at =
         wanted.kind == elsewhere ? wanted.at : listen_address{settings_.http_listen.host, usual_port};
-    auto listening = http::server::listen(outside_, at.host, at.port, http::metrics_of(management), {},
+    // The series of each queue need a login, so this port has the rule for TLS of the address that it follows.
+    http::server_limits limits;
+    limits.allows_unencrypted_logins = wanted.kind == elsewhere || settings_.is_http_listen_explicit;
+    limits.proxy_trusted = settings_.amqp_proxy_trusted.networks;
+    auto listening = http::server::listen(outside_, at.host, at.port, http::metrics_of(management), limits,
                                           nullptr, nullptr, {.is_catching_up = calls_.is_catching_up});
     if (listening) {
       metrics_ = std::move(*listening);
@@ -401,6 +405,12 @@ private:
     return exit_code::ok;
   }
 
+  // Gives the HTTP ports the certificate of the AMQP port.
+  void share_certificate() {
+    http_->use_tls(amqp_->tls());
+    if (metrics_ != nullptr) metrics_->use_tls(amqp_->tls());
+  }
+
   void announce() {
     const open_doors doors{*amqp_, *http_, metrics_.get(), membership_.address()};
     status_.tell_listeners(listeners_of(settings_, doors));
@@ -414,8 +424,8 @@ private:
     durable_.attach(*broker_);
     live_.attach(*broker_);
     peers_.open({&status_, amqp_.get(), passed_});
+    share_certificate();                             // The files may have changed during the start.
     status_.attach(*broker_, amqp_.get(), &peers_);  // /healthz says "ok" from here on
-    http_->use_tls(amqp_->tls());  // the same as on the port of AMQP, if the files changed meanwhile
     is_starting_ = false;
     // Scripts may expect the output of the program first.
     if (has_started_program_) program_.ready(amqp_->port(), http_->endpoints().at(0).port());
@@ -558,7 +568,7 @@ private:
       return;
     }
     keep_settings_event("tls.certificate", "reloaded: " + amqp_->certificate()->first);
-    http_->use_tls(amqp_->tls());
+    share_certificate();
     settings_.tls_certificate = now.tls_certificate;
     settings_.tls_key = now.tls_key;
     settings_.tls_ca = now.tls_ca;

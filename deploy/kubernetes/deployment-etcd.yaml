@@ -127,6 +127,7 @@ spec:
           ports:
             - {name: amqp, containerPort: 5672}
             - {name: http, containerPort: 15672}
+            - {name: metrics, containerPort: 15692}
             - {name: cluster, containerPort: 25672}
           # There is no livenessProbe: its restart would run preStop, too, and the node would come back outside of its cluster.
           readinessProbe:

@@ -107,6 +107,9 @@ def test_with_a_certificate_other_hosts_need_tls(t):
             for client, headers in ((client_of(port), {}), (client_of(port, PROXY), FORWARDED),
                                     (http.client.HTTPSConnection(OTHER_HOST, port, timeout=30, context=context), {})):
                 equal(ask(client, "/api/whoami", headers, login=AS_ANNA)[0], 200, f"{client.host}:{port}")
+        equal(ask(client_of(15692, OTHER_HOST), "/metrics", {}, login="")[0], 200)
+        clients = (client_of(15692, OTHER_HOST), client_of(15692, PROXY), http.client.HTTPSConnection(OTHER_HOST, 15692, timeout=30, context=context))
+        equal([ask(client, "/metrics/per-object", {}, login=AS_ANNA)[0] for client in clients], [403, 200, 200], "the port for metrics")
     root = authority(t.directory)
     with_other_hosts(t, work)
 
