@@ -212,6 +212,13 @@ result<access_answer> access_registry::apply(const put_topic_permissions& c, tou
   if (!users_.find(c.user)) return no_user(c.user);
   const bool had = users_.permissions(c.user, c.vhost)->has_topics(c.exchange);
   if (auto set = users_.set_topic_permissions(c.user, c.vhost, c.exchange, c.given); !set) return set.error();
+  // It replaces one that 0.5.0 has skipped, which must not return when this one is cleared.
+  forget_kept(
+      [&](std::string_view section, const json::object& entry) {
+        return section == "topic_permissions" && says(entry, "user", c.user) &&
+               says(entry, "vhost", c.vhost) && says(entry, "exchange", c.exchange);
+      },
+      out);
   out.insert(record_name(record_kind::user, c.user));
   return had ? access_answer::changed : access_answer::created;
 }

@@ -3,6 +3,7 @@
 #include "access/directory_admin.hpp"
 #include "access/links/vhost_links.hpp"
 #include "base/answer_field.hpp"
+#include "base/readable_text.hpp"
 #include "broker/catalog/pending_definitions.hpp"
 #include "management/api/definitions/definitions_import.hpp"
 #include "node/first_start.hpp"
@@ -82,6 +83,38 @@ result<void> check_later_files(const std::vector<std::filesystem::path>& files) 
   return {};
 }
 
+// An import of 0.5.0 kept a topic permission that it could not read only for exports, and left its user unrestricted.
+// An empty pattern takes the place of each invalid one.
+void apply_skipped_topic_permissions(http::administration& node, node_log& log) {
+  const auto access = node.access();
+  const auto unread = access->exported().unread;
+  const auto* const skipped = unread.if_contains("topic_permissions");
+  if (skipped == nullptr || !skipped->is_array()) return;
+  for (const auto& entry : skipped->get_array()) {
+    const std::string name{text_at(entry, "user")}, vhost{text_at(entry, "vhost")},
+        exchange{text_at(entry, "exchange")};
+    if (!access->users().find(name) || !access->find_vhost(vhost) ||
+        access->users().permissions(name, vhost)->has_topics(exchange))
+      continue;
+    const auto valid_pattern = [&](std::string_view field) {
+      const std::string given{text_at(entry, field)};
+      return vhost_permissions{name, vhost}.set(exchange, {given, given}) ? given : std::string{};
+    };
+    const put_topic_permissions command{
+        name, vhost, exchange, {valid_pattern("write"), valid_pattern("read")}};
+    const auto done = answer_of<access_answer>([&](auto answer) { node.change(command, answer); });
+    log.write(log_level::warning,
+              "an earlier import skipped the topic permission of user " + in_quotes(name) + " on exchange " +
+                  in_quotes(exchange) + ", " +
+                  (done ? "whose invalid patterns now grant nothing"
+                        : "and the user is still unrestricted (" + done.error().text + ")") +
+                  ": set it with `posthorn permissions set-topic`",
+              {{"vhost", vhost},
+               {"write", std::string{text_at(entry, "write")}},
+               {"read", std::string{text_at(entry, "read")}}});
+  }
+}
+
 void log_inactive_links(const access_registry& access, node_log& log) {
   for (const auto& vhost : access.vhosts()) {
     for (const auto& link : inactive_links_of(*vhost))
@@ -146,6 +179,7 @@ result<void> first_definitions::load(http::administration& node, node_log& log, 
               std::string{"access.definitions is not imported: it applies only to the first start of "} +
                   (is_member ? "a cluster whose founder has the setting" : "a node"));
   }
+  apply_skipped_topic_permissions(node, log);
   log_inactive_links(*node.access(), log);
   if (is_first() && (given || is_first_)) {
     if (auto ended = end_first_start(node); !ended) return ended;

@@ -531,8 +531,7 @@ error restriction_error(const std::vector<std::string>& reasons) {
   constexpr std::size_t shown_max = 10;
   std::string text =
       "nothing was imported, because skipping a permission or a limit could leave a user with too many "
-      "rights. "
-      "Correct or remove these entries: ";
+      "rights. Correct or remove these entries: ";
   for (std::size_t i = 0; i < std::min(shown_max, reasons.size()); ++i)
     text.append(i == 0 ? "" : "; ").append(reasons[i]);
   if (reasons.size() > shown_max) text += "; and " + std::to_string(reasons.size() - shown_max) + " more";

@@ -1,10 +1,12 @@
 #include "broker/catalog/catalog_proposer.hpp"
 
 #include "base/fault_injection.hpp"
+#include "base/readable_text.hpp"
 #include "broker/catalog/vhost_keys.hpp"
 #include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/queues/topology/broker_events.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -17,6 +19,25 @@ constexpr std::size_t requests_in_proposal_max = 128;
 import_report* report_in(const access_command& command) {
   const auto* import = std::get_if<import_definitions>(&command);
   return import != nullptr ? import->report.get() : nullptr;
+}
+
+// A member of 0.5.0 could not read the record of a service that names its token issuers.
+result<void> check_for_older_members(const access_command& command) {
+  std::vector<const service_manifest*> manifests;
+  if (const auto* put = std::get_if<put_release>(&command)) manifests.push_back(put->manifest.get());
+  if (const auto* import = std::get_if<import_definitions>(&command)) {
+    for (const auto& service : import->what->services) {
+      for (const auto& release : service.releases) manifests.push_back(release.manifest.get());
+    }
+  }
+  for (const auto* manifest : manifests) {
+    if (std::ranges::any_of(manifest->kinds,
+                            [](const auto& kind) { return kind.token_issuers.has_value(); })) {
+      return refused("the service " + in_quotes(manifest->service) +
+                     " names its token issuers: deploy or import it after all members are upgraded");
+    }
+  }
+  return {};
 }
 
 // The schema empties a virtual host when its record goes, so that no deletion is left half done by a node that ends.
@@ -80,7 +101,9 @@ std::vector<access_record> catalog_proposer::try_waiting() {
     waiting_.pop_front();
     const auto& command = one.request.command;
     if (const auto* report = report_in(command)) one.report_before = *report;
-    one.outcome = apply_wholly(next, command, touched);
+    const auto fits =
+        is_upgraded_everywhere(node_.schema) ? result<void>{} : check_for_older_members(command);
+    one.outcome = fits ? apply_wholly(next, command, touched) : result<access_answer>{fits.error()};
     next.identify_new_vhosts(*before, node_.clock.date(), touched);
     encrypt_new_vhosts(next, touched, node_.store.keys());
     // If the next request made the same name anew, the records would not show that anything was deleted.

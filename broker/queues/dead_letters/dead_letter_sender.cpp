@@ -7,6 +7,7 @@
 #include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 #include "mailbox/message/amqp10_annotations.hpp"
+#include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "mailbox/queue/waiting_letters_limit.hpp"
 
@@ -61,6 +62,16 @@ bool has_forbidden_key(const queue_port& from, const topology& where, const enve
   return false;
 }
 
+// The `reply_to` of a message to a queue was never checked, and an actor would write its reply into that topic.
+bool has_forbidden_reply_to(const queue_port& from, const topology& where, const envelope& letter) {
+  const auto address = reply_to_of(letter.properties());
+  const auto* const queue = from.path.empty() && address ? where.find_queue(*address) : nullptr;
+  if (queue == nullptr || (*queue)->role != stream_role::partition) return false;
+  const auto receivers =
+      find_guarded(from.origin->node, where, letter.exchange(), letter.routing_key(), letter.properties());
+  return !std::ranges::all_of(receivers, &guarded_receiver::is_topic);
+}
+
 // One attempt to find a place for a dead letter, whose message is at hand.
 class letter_placement {
 public:
@@ -101,7 +112,8 @@ private:
     std::vector<std::shared_ptr<queue_port>> ports;
     std::vector<std::string_view> histories;
     std::vector<std::string> without_kind;  // actors whose kinds the program lacks
-    bool is_forbidden = false, circles = false;
+    std::string forbidden;                  // the part of the letter that needs write permission, if any
+    bool circles = false;
   };
 
   [[nodiscard]] verdict route() {
@@ -112,7 +124,7 @@ private:
     const auto to = targets_of(*where, **copy);
     const auto& from = port_.origin->journal;
     const bool needs_room = rules_.at_least_once && dead_.waits();
-    const bool is_obstructed = to.is_forbidden || !to.without_kind.empty();
+    const bool is_obstructed = !to.forbidden.empty() || !to.without_kind.empty();
     const auto has_room = [&](const auto& port) { return has_room_for_letter(from, *port, now_); };
     if (needs_room && (is_obstructed || to.ports.empty() || !std::ranges::all_of(to.ports, has_room)))
       return verdict::no_place;
@@ -153,9 +165,12 @@ private:
     letter_targets out;
     auto queues = route_of(where, letter, {.chance = node_.next_chance(), .histories = &out.histories});
     const bool is_default_exchange = rules_.dead_letter_exchange->empty();
-    out.is_forbidden =
-        is_default_exchange && !rules_.dead_letter_routing_key && has_forbidden_key(port_, where, letter);
-    if (out.is_forbidden)
+    if (is_default_exchange && !rules_.dead_letter_routing_key && has_forbidden_key(port_, where, letter)) {
+      out.forbidden = "routing key " + in_quotes(letter.routing_key());
+    } else if (has_forbidden_reply_to(port_, where, letter)) {
+      out.forbidden = "reply_to " + in_quotes(*reply_to_of(letter.properties()));
+    }
+    if (!out.forbidden.empty())
       std::erase_if(queues, [](const queue_ptr& queue) { return may_be_guarded(*queue); });
     for (const auto& to : queues) {
       if (would_cycle(letter, to->name, dead_.why)) {
@@ -166,7 +181,7 @@ private:
         out.without_kind.push_back(to->name);
       }
     }
-    if (!queues.empty() || !is_default_exchange || out.is_forbidden) return out;
+    if (!queues.empty() || !is_default_exchange || !out.forbidden.empty()) return out;
     // The default exchange leads to durable actors, too, but not to the node's own, which have no definition.
     const auto name = letter.routing_key();
     out.circles = would_cycle(letter, name, dead_.why);
@@ -176,10 +191,8 @@ private:
   }
 
   [[nodiscard]] verdict keep_obstructed(const letter_targets& to, const envelope& letter) {
-    if (to.is_forbidden) {
-      return keep_here(keep_reason::no_route,
-                       "routing key " + in_quotes(letter.routing_key()) + " needs write permission");
-    }
+    if (!to.forbidden.empty())
+      return keep_here(keep_reason::no_route, to.forbidden + " needs write permission");
     if (to.without_kind.size() > 1)
       return keep_here(keep_reason::no_kind,
                        "it is for " + in_quotes(to.without_kind.front()) + " and others");

@@ -2,7 +2,6 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
-#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
@@ -82,11 +81,6 @@ void register_release(node_context& node, std::shared_ptr<const service_manifest
   if (!stored) return done(stored.error());
   for (const auto& kind : stored->kinds) {
     if (const auto fits = check_fits_node(node, kind); !fits) return done(fits);
-    // An older member could not read the service's record.
-    if (kind.token_issuers && !is_upgraded_everywhere(node.schema)) {
-      return done(refused("the service " + in_quotes(stored->service) +
-                          " names its token issuers: deploy it after all members are upgraded"));
-    }
   }
   put_release command{std::make_shared<const service_manifest>(std::move(*stored)), node.clock.date()};
   const auto access = node.access->snapshot();
