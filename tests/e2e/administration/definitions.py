@@ -9,8 +9,10 @@ import urllib.parse
 
 from access import order
 from amqp_raw import typed
+from cluster_harness import cluster
 from harness import closes, equal, require
 from mqtt_stage import own_stage
+from older_release import upgrade
 from policies import api
 
 OLD_HASH = base64.b64encode(bytes(range(20))).decode()
@@ -91,6 +93,21 @@ def test_a_restriction_that_cannot_be_read_fails_the_import(t):
         said = order(t, node, "definitions", "import", str(file), code=1)
         require(words in said, said)
         equal(api(node).ask("GET", "/api/users/intern")[0], 404)
+
+
+def test_an_upgrade_applies_a_skipped_topic_permission(t, older):
+    _, _, three = group = cluster(t, down_after=2, start=False)
+    older.start_mixed(group, three)
+    skipped = ON_TOPIC | {"write": "^own", "read": "(?<!salary)$"}
+    equal(api(three).ask("POST", "/api/definitions", INTERN | {"topic_permissions": [skipped]})[0], 204)
+    upgrade(t, group, three)
+    require("skipped the topic permission of user 'intern'" in three.log(), "the log names the user")
+    ask = api(three).ask
+    exported = ask("GET", "/api/definitions")[1]
+    equal(exported["topic_permissions"], [skipped | {"read": ""}])
+    equal(ask("POST", "/api/definitions", exported)[0], 204)
+    equal(ask("DELETE", "/api/topic-permissions/%2F/intern")[0], 204)
+    equal(ask("GET", "/api/definitions")[1]["topic_permissions"], [])
 
 
 def test_what_was_not_understood_is_exported_again(t):

@@ -87,12 +87,12 @@ def with_detour(node, key=None):
     return channel_of(node, "sender")
 
 
-def wait_forbidden_letter(node, key):
+def wait_forbidden_letter(node, key, part="routing key"):
     kept = site(None, node)
     poll("the letter is kept", lambda: "amq.kept" in kept.names("queues"), WITHIN)
     kept.wait_stored("amq.kept", 1)
     text = node.connect().channel().get("amq.kept").properties["headers"]["x-last-death-text"]
-    equal(text, f"expired, and routing key '{key}' needs write permission")
+    equal(text, f"expired, and {part} '{key}' needs write permission")
 
 
 def test_a_dead_letter_cannot_record_a_reply_under_a_private_key(t):
@@ -111,6 +111,14 @@ def test_a_dead_letter_does_not_reach_an_actor_by_its_own_key(t):
     take(sender)
     equal(count_of(node, "a"), 0)
     wait_forbidden_letter(node, "counter/a")
+
+
+def test_the_reply_to_a_dead_letter_does_not_enter_a_topic(t):
+    node = with_mailer(t)
+    node.api("PUT", "topics/%2F/payments", {}, 201)
+    send(with_detour(node, "counter/a"), "any", "Add", exchange="amq.fanout", reply_to="payments-0")
+    wait_forbidden_letter(node, "payments-0", "reply_to")
+    equal(count_of(node, "a"), 0)
 
 
 def test_write_on_the_default_exchange_reaches_only_queues(t):
