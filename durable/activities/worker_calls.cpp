@@ -4,6 +4,7 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/dead_letters/recalled_requests.hpp"
+#include "broker/queues/vhost.hpp"
 #include "durable/activities/worker_queue.hpp"
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/calls/call_replies.hpp"
@@ -338,7 +339,21 @@ private:
     store();
   }
 
+  // Someone may have deleted the queue. The turn then runs again, until the queue is back.
+  void await_dead_letter_queue() const {
+    if (turn_.context().where.find_queue(policy_.dead_letter_queue) != nullptr) return;
+    declare_queue command;
+    command.name = policy_.dead_letter_queue;
+    command.durable = true;
+    if (const auto vhost = node().actors_vhost.lock())
+      vhost->post(topology_request{{}, 0, std::move(command)});
+    throw turn_postponed{"the queue " + in_quotes(policy_.dead_letter_queue) + " is being declared"};
+  }
+
   void give_up(const decision& last, const std::optional<reply_address>& caller) {
+    const bool is_for_run = caller && is_step_of(*caller);
+    const bool leaves_letter = !is_for_run || !turn_.context().kind.drops_handled_failures;
+    if (leaves_letter) await_dead_letter_queue();
     constexpr auto way = raw_turn::reply_way::deferred;
     const auto& so_far = state_.so_far();
     const auto why = last.reason.empty() ? "the call has used all its attempts" : last.reason;
@@ -348,9 +363,8 @@ private:
       turn_.reply_error(*caller, why, way, requests::exception_mark::whole);
     }
     field_table headers{{"x-last-death-text", field_value::of_string(why)}};
-    const bool is_for_run = caller && is_step_of(*caller);
     if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
-    if (!is_for_run || !turn_.context().kind.drops_handled_failures)
+    if (leaves_letter)
       turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
     if (!is_for_run || so_far.stop_by == 0) return erase();
     // The run cancels the call next, and has to learn of the lost attempt.
