@@ -52,6 +52,12 @@ bool leads_to_client(const topology& where, std::string_view address) {
   return address.starts_with("amq.") || address.find('/') == std::string_view::npos;
 }
 
+// A status or an error has no result. Keeping it could fail a turn that must also answer other callers.
+bool has_result(const envelope& reply) {
+  const auto type = text_property(reply.properties(), property::type).value_or("");
+  return !type.starts_with("posthorn.") || type == requests::result_type;
+}
+
 }  // namespace
 
 std::string error_in(const envelope& reply) {
@@ -181,7 +187,8 @@ void node_turn::send_reply(envelope_ptr message, std::string_view to) {
     p_.sent.answers_to = std::move(direct);
     return;
   }
-  if (!to.empty()) deliver_or_keep(message);
+  if (!to.empty() && has_result(*message)) return deliver_or_keep(message);
+  deliver(std::move(message), /*must_exist=*/false, to);
 }
 
 void raw_turn::reply_status(const reply_address& caller, std::string_view type, reply_way way) {

@@ -65,6 +65,10 @@ struct client_world : world {
            std::string{text_property(last->properties(), property::type).value_or("")} + ' ' +
            std::string{reinterpret_cast<const char*>(last->body().data()), last->body().size()};
   }
+  void delete_queue_named(const char* name) {
+    const auto vhost = node.broker().context().actors_vhost.lock();
+    port_of(**vhost->snapshot()->find_queue(name)).post(delete_queue{});
+  }
   std::size_t stored(const char* name) {
     return node.broker().context().store.read_entries({actor_registry::path_of(name), "", "", 100})->size();
   }
@@ -88,12 +92,18 @@ TEST_CASE_METHOD(client_world, "a reply in a later turn has the format of the re
 
 TEST_CASE_METHOD(client_world, "the reply to a caller that has gone is kept", "[replies]") {
   publish("note/1", "Remind", GENERATE("{}", R"({"period":1})"));
-  const auto vhost = node.broker().context().actors_vhost.lock();
-  port_of(**vhost->snapshot()->find_queue("back")).post(delete_queue{});
+  delete_queue_named("back");
   node.advance(2h);
-  REQUIRE(vhost->snapshot()->find_queue("back") == nullptr);
   CHECK(!node.has_state("note/1"));
   CHECK(next("amq.kept") == seven);
+}
+
+TEST_CASE_METHOD(client_world, "an error for a caller that has gone is not kept", "[replies]") {
+  delete_queue_named("back");
+  node.advance(200ms);
+  publish("note/1", "Remind", "{");
+  CHECK(!next("note.dead").empty());
+  CHECK(node.broker().context().actors_vhost.lock()->snapshot()->find_queue("amq.kept") == nullptr);
 }
 
 TEST_CASE_METHOD(world, "a reply that the sender's kind does not handle is dropped", "[replies]") {
@@ -239,7 +249,11 @@ TEST_CASE_METHOD(client_world, "workers get JSON, and the caller gets one result
     answer(last, "Balance", R"({"amount":9})");
     CHECK(result() == 8);
   }
-  SECTION("a worker gives up") {
+  SECTION("a worker gives up, also after the dead-letter queue was deleted") {
+    if (GENERATE(false, true)) {
+      delete_queue_named("pay.dead");
+      node.advance(200ms);
+    }
     answer(first, "posthorn.error", R"("card declined")");
     CHECK(field("failure") == "card declined");
     CHECK(!next("pay.dead").empty());
