@@ -187,7 +187,9 @@ void node_turn::send_reply(envelope_ptr message, std::string_view to) {
     p_.sent.answers_to = std::move(direct);
     return;
   }
-  if (!to.empty() && has_result(*message)) return deliver_or_keep(message);
+  // Nothing can be kept during an upgrade, and a caller that has gone must not stop the actor for so long.
+  if (!to.empty() && has_result(*message) && is_upgraded_everywhere(p_.node.schema))
+    return deliver_or_keep(message);
   deliver(std::move(message), /*must_exist=*/false, to);
 }
 
