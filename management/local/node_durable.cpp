@@ -450,11 +450,14 @@ result<std::vector<std::string>> node_durable::forget_actors(const std::vector<s
 void node_durable::start_call(http::actor_call call, std::function<void(const call_result&)> done) {
   broker* const running = broker_;
   if (running == nullptr) return done(refusal{refusal::kind::resource_error, not_yet().text});
-  calls_->start(*running, std::move(call), [running, done = std::move(done)](const open_calls::outcome& how) {
+  auto on_outcome = [running, actor = call.message.routing_key,
+                     done = std::move(done)](const open_calls::outcome& how) {
     if (const auto* const no = std::get_if<refusal>(&how)) return done(*no);
-    const auto& reply = std::get<envelope_ptr>(how);
+    // The calls share a mailbox in this process, which gets the whole text of an exception.
+    const auto reply = hide_failure(std::get<envelope_ptr>(how), actor);
     done(reply ? std::optional{in_words(running->context(), nullptr, reply)} : std::nullopt);
-  });
+  };
+  calls_->start(*running, std::move(call), std::move(on_outcome));
 }
 
 result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
