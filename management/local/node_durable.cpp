@@ -453,20 +453,20 @@ void node_durable::start_call(http::actor_call call, std::function<void(const ca
   auto on_outcome = [running, actor = call.message.routing_key,
                      done = std::move(done)](const open_calls::outcome& how) {
     if (const auto* const no = std::get_if<refusal>(&how)) return done(*no);
-    // The calls share a mailbox in this process, which gets the whole text of an exception.
+    // A mailbox in this process gets the whole text of an exception.
     const auto reply = hide_failure(std::get<envelope_ptr>(how), actor);
     done(reply ? std::optional{in_words(running->context(), nullptr, reply)} : std::nullopt);
   };
   calls_->start(*running, std::move(call), std::move(on_outcome));
 }
 
-result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
+result<std::string> node_durable::await_answer(const std::string& actor, std::chrono::milliseconds within,
                                                std::function<void(std::optional<http::typed_json>)> take) {
   node_context* const node = node_;
   if (node == nullptr) return not_yet();
-  return answers_->add(*node, within, [node, take = std::move(take)](const envelope_ptr& message) {
+  return answers_->add(*node, within, [node, actor, take = std::move(take)](const envelope_ptr& message) {
     if (!message) return take(std::nullopt);
-    auto reply = in_words(*node, nullptr, message);
+    auto reply = in_words(*node, nullptr, hide_failure(message, actor));
     if (requests::options::of(message->properties()).is_not_found) reply.detail = error_detail::not_found;
     take(std::move(reply));
   });

@@ -50,7 +50,7 @@ public:
   [[nodiscard]] result<std::vector<std::string>> forget_actors(
       const std::vector<std::string>& names) override;
   void start_call(http::actor_call call, std::function<void(const call_result&)> done) override;
-  result<std::string> await_answer(std::chrono::milliseconds within,
+  result<std::string> await_answer(const std::string& actor, std::chrono::milliseconds within,
                                    std::function<void(std::optional<http::typed_json>)> take) override;
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
   void count_response(unsigned status) override;

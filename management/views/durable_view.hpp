@@ -233,9 +233,9 @@ public:
   using call_result = std::variant<std::optional<typed_json>, refusal>;
   virtual void start_call(actor_call call, std::function<void(const call_result&)> done) = 0;
 
-  // Creates a mailbox for one reply, and returns its name. Unless `give_up` cancels the wait, `take` is
+  // Creates a mailbox for one reply of the actor, and returns its name. Unless `give_up` cancels the wait, `take` is
   // called once, on any thread: with the reply, or with nullopt on timeout.
-  virtual result<std::string> await_answer(std::chrono::milliseconds within,
+  virtual result<std::string> await_answer(const std::string& actor, std::chrono::milliseconds within,
                                            std::function<void(std::optional<typed_json>)> take) = 0;
   // Cancels the wait. Returns false if `take` was already called.
   virtual bool give_up(const std::string& mailbox) = 0;

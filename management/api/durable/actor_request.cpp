@@ -135,8 +135,8 @@ void actor_request::send_with_used_key(response accepted, const responder& answe
   const auto one_less = [now, accepted, answer] {
     if (--now->left == 0) answer(now->is_conflict ? key_conflict() : accepted);
   };
-  const auto address =
-      actors_->await_answer(conflict_wait, [now, one_less](const std::optional<typed_json>& reply) {
+  const auto address = actors_->await_answer(
+      order_.routing_key, conflict_wait, [now, one_less](const std::optional<typed_json>& reply) {
         now->is_conflict = reply && reply->type == requests::conflict_type;
         one_less();
       });
@@ -170,10 +170,12 @@ void actor_request::ask(std::chrono::milliseconds within, reply_taker take, cons
 
 void actor_request::await_reply(std::chrono::milliseconds within, reply_taker take,
                                 const responder& answer) const {
-  const auto address = actors_->await_answer(within, [who = who_, may = permissions_, then = std::move(take)](
-                                                         const std::optional<typed_json>& reply) {
-    reply && reply->json_for_user&& who ? then(reply->shown_to(*who, *may)) : then(reply);
-  });
+  auto show = [who = who_, may = permissions_,
+               then = std::move(take)](const std::optional<typed_json>& reply) {
+    if (!reply || !reply->json_for_user || !who) return then(reply);
+    then(reply->shown_to(*who, *may));
+  };
+  const auto address = actors_->await_answer(order_.routing_key, within, std::move(show));
   if (!address) return answer(error_response(address.error()));
   auto message = *this;
   message.order_.properties.reply_to = *address;
