@@ -3,6 +3,7 @@
 #include "tests/mailbox/printed_result.hpp"
 
 #include <sodium.h>
+#include <boost/json/value.hpp>
 #include <catch2/catch_test_macros.hpp>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <ctime>
 #include <limits>
+#include <ostream>
 #include <random>
 #include <string>
 #include <type_traits>
@@ -207,8 +209,14 @@ TEST_CASE("a cost that cannot be met is an error, not a refusal", "[access]") {
   CHECK(password_hash::of(of("x"), monstrous).error().code == errc::overloaded);
 }
 
-TEST_CASE("a secret is nobody's to copy or print, and a moved one is empty", "[access]") {
-  static_assert(!std::is_copy_constructible_v<secret> && !std::is_copy_assignable_v<secret>);
+template <class T>
+concept printable_on_stream = requires(std::ostream& out, const T& value) {
+  out << value;
+};
+
+TEST_CASE("a secret cannot be printed or put into JSON, and a moved one is empty", "[access]") {
+  static_assert(printable_on_stream<std::string> && !printable_on_stream<secret>);
+  static_assert(!std::is_constructible_v<boost::json::value, secret>);
   static_assert(!std::is_convertible_v<secret, std::string> && !std::is_convertible_v<std::string, secret>);
   auto a = of("short");
   const auto b = std::move(a);
@@ -217,6 +225,7 @@ TEST_CASE("a secret is nobody's to copy or print, and a moved one is empty", "[a
   auto c = of(std::string(100, 'x'));
   c = of("y");
   CHECK(c.reveal() == "y");
+  CHECK((secret{c} == c && c != b && c != of("z")));
 }
 
 TEST_CASE("who has shown the password lately need not be checked again", "[access]") {
