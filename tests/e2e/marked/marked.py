@@ -6,7 +6,7 @@ import marked_table as table
 from harness import equal, require
 from marked_routes import paths, read_by_changes, read_by_get
 from marked_site import standalone
-from marked_table import ADMINISTRATOR, ANONYMOUS, HOLDER, MARK, POLICYMAKER, UNTAGGED, USERS, reading
+from marked_table import ANONYMOUS, HOLDER, MARK, POLICYMAKER, UNTAGGED, USERS, reading
 
 
 def read_as(site, user):

@@ -3,14 +3,12 @@ import contextlib
 import http.client
 import itertools
 import json
-import re
 from urllib.parse import quote, urlencode
 
 from every_route import routes
-from harness import equal, require
+from harness import require
 from marked_table import ADMINISTRATOR, MARK, reading
 
-PARAMETER = re.compile(r"\{(\w+)\+?\}")
 ACTOR, RUN = "account/" + MARK["actor-id"], "order/" + MARK["run-id"]
 QUERIES = [{}, {"prefix": "account/", "kind": "account", "workflow": "order", "path": "/actors", "roles": "all", "node": "*"},
            {"name": ACTOR, "path": "/actors/" + ACTOR}, {"name": RUN, "path": "/actors/" + RUN},
@@ -31,7 +29,7 @@ def path_values(site, user):
         return [each[field] for each in site.api.ask("GET", path)]
     private = ["private", MARK["queue"]]
     return {
-        "vhost": ["/", MARK["vhost"]], "user": [user, "mover"], "node": listed("nodes"), "group": ["1"], "backup": ["1"],
+        "vhost": ["/", MARK["vhost"]], "user": ["mover"] + [user] * (user != ADMINISTRATOR), "node": listed("nodes"), "group": ["1"], "backup": ["1"],
         "queue": [user, *private, ACTOR, "account.dead", "amq.kept"], "place": ["1"], "stream": [f"{each}.log" for each in private],
         "topic": [f"{each}.topic" for each in private], "consumer_group": ["none"], "transaction": ["none"],
         "exchange": ["amq.direct", "amq.default"], "source": ["amq.direct"], "destination": [*private, ACTOR],
@@ -72,7 +70,7 @@ def response_of(client, method, target, headers, given=None):
 
 
 def read_routes(site, user, requests_of):
-    """`requests_of(route)` returns pairs of a query and a body. A path with wrong names gets only the first."""
+    """`requests_of(route)` returns pairs of a query and a body."""
     values, statuses = path_values(site, user), {}
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", site.node.http_port, timeout=60)) as client:
         for route in routes():
@@ -86,7 +84,11 @@ def read_routes(site, user, requests_of):
 
 
 def read_by_get(site, user):
-    return read_routes(site, user, lambda route: [(query, None) for query in QUERIES[:1 if "{" in route.pattern else None]] * (route.method == "GET"))
+    def requests_of(route):
+        if route.method != "GET":
+            return []
+        return [(query, None) for query in ([{}] if "{" in route.pattern else QUERIES)]
+    return read_routes(site, user, requests_of)
 
 
 def read_by_changes(site, user):
