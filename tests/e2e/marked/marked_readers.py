@@ -33,7 +33,7 @@ def call_by_amqp(site, user):
     channel = site.clients[user].channel(3)
     channel.consume("amq.rabbitmq.reply-to", no_ack=True)
     for reply_to in (user, "amq.rabbitmq.reply-to"):
-        channel.publish("", "account/public", "{}", type="fail", content_type="application/json", reply_to=reply_to, headers={"x-reply-always": True})
+        channel.publish("", f"account/{user}", "{}", type="fail", content_type="application/json", reply_to=reply_to, headers={"x-reply-always": True})
     yield reading(user, "a direct reply over AMQP", channel.deliveries(1)[0].body)
 
 

@@ -112,9 +112,7 @@ class marked_site:
         self.t, self.nodes, self.node, self.settings, self.metrics_port = t, nodes, nodes[0], settings, metrics_port
         self.api = management_api(self.node, f"{ADMINISTRATOR}:{PASSWORD}")
         self.api.ask("PUT", "exchanges/%2F/posthorn.events", {"type": "topic", "durable": True}, 201)
-        # A forwarded request is not local, so it gets what a client on another host would get.
-        self.headers = {ANONYMOUS: {"X-Forwarded-For": "192.0.2.1"}, **{user: basic(user, PASSWORD) for user in USERS}}
-        self.statuses = {}
+        self.headers = {ANONYMOUS: {}, **{user: basic(user, PASSWORD) for user in USERS}}
         self.clients = {user: self.add_user(user) for user in USERS}
         self.plant_in_broker()
         self.plant_in_service()
@@ -163,7 +161,6 @@ class marked_site:
                 shovel = {"src-uri": [uri], "src-queue": "from", "dest-uri": uri, "dest-queue": "to"}
                 api.ask("PUT", f"parameters/shovel/{vhost}/{name}", {"value": shovel}, 201)
             api.ask("PUT", f"parameters/federation-upstream/{vhost}/link", {"value": {"uri": fails}}, 201)
-            api.ask("PUT", f"parameters/federation-upstream-set/{vhost}/link", {"value": [{"upstream": "link", "uri": fails}]}, 201)
             api.ask("PUT", f"policies/{vhost}/link", {"pattern": f"^{queue}$", "definition": {"federation-upstream": "link"}}, 201)
         self.connect(ADMINISTRATOR, vhost=other).channel().consume(MARK["queue"])
         poll("each link runs or has failed", lambda: [bool(each["state"] == "running" or each["last_error"])

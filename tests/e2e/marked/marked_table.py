@@ -3,7 +3,7 @@ import base64
 import collections
 import re
 
-ANONYMOUS, HOLDER = "anonymous", "token holder"
+ANONYMOUS, HOLDER = "anonymous", "holder"
 UNTAGGED, MANAGEMENT, POLICYMAKER, MONITORING, ADMINISTRATOR = USERS = ("untagged", "management", "policymaker", "monitoring", "administrator")
 LOG, SCRAPER, BACKUP, BUNDLE = "log", "metrics listener", "backup", "support bundle"
 
