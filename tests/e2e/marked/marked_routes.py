@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import re
 from urllib.parse import quote, urlencode
 
 from every_route import routes
@@ -10,10 +11,11 @@ from harness import require
 from marked_table import ADMINISTRATOR, ANONYMOUS, HOLDER, MARK, UNTAGGED, reading
 
 ACTOR, RUN = "account/" + MARK["actor-id"], "order/" + MARK["run-id"]
-QUERIES = [{}, {"prefix": "account/", "kind": "account", "workflow": "order", "path": "/actors", "roles": "all", "node": "*"},
+QUERIES = [{}, {"prefix": "account/", "kind": "account", "workflow": "order", "path": "/actors", "roles": "all"},
            {"name": ACTOR, "path": "/actors/" + ACTOR}, {"name": RUN, "path": "/actors/" + RUN},
            {"of": "queue", "vhost": MARK["vhost"], "name": MARK["queue"], "family": "queue_coarse_metrics"}]
 FORWARDED = {"X-Forwarded-For": "192.0.2.1"}  # Such a request is not local, so it gets what a client on another host would get.
+REFUSED_PARAMETER = re.compile(rb"""reason":"(?:'|unknown parameter |there is no field ')(\w+)""")
 WRONG_URI = f"amqp://anna:{MARK['wrong-request']}@127.0.0.1:no-port"
 BODIES = [json.dumps(each) for each in (
     {},
@@ -71,6 +73,15 @@ def response_of(client, method, target, headers, given=None):
     return response.status, response.headers.as_bytes() + data
 
 
+def response_to_query(client, method, path, query, headers, given):
+    """Returns the target too. It leaves out the query parameters that the route refuses."""
+    target = path + "?" * bool(query) + urlencode(query)
+    status, data = response_of(client, method, target, headers, given)
+    if method == "GET" and (refused := REFUSED_PARAMETER.search(data)) and refused[1].decode() in query:
+        return response_to_query(client, method, path, {name: value for name, value in query.items() if name != refused[1].decode()}, headers, given)
+    return target, status, data
+
+
 def read_routes(site, user, requests_of):
     """`requests_of(route)` returns pairs of a query and a body."""
     values = path_values(site, user)
@@ -78,8 +89,7 @@ def read_routes(site, user, requests_of):
         for route in routes():
             for path in paths(route.pattern, values):
                 for query, given in requests_of(route):
-                    target = path + "?" * bool(query) + urlencode(query)
-                    status, data = response_of(client, route.method, target, {**FORWARDED, **site.headers[user]}, given)
+                    target, status, data = response_to_query(client, route.method, path, query, {**FORWARDED, **site.headers[user]}, given)
                     yield reading(user, f"{route.method} {route.pattern}", data, f"{target} {given}")
                     if status in (401, 403) and (path != route.pattern or user in (ANONYMOUS, HOLDER, UNTAGGED)):
                         break  # Another query or body would not change that.
