@@ -4,7 +4,6 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "broker/publishing/hidden_failures.hpp"
 #include "broker/publishing/publish_path.hpp"
 #include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/queue_port.hpp"
@@ -224,9 +223,8 @@ bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
 }
 
 void node_turn::deliver_or_keep(const envelope_ptr& message) {
-  // A name that looks like an actor's may become that of a client's queue.
   if (!deliver(message, false, message->routing_key()) && is_kept_without_queue(*message))
-    keep_in_turn(p_, *hide_failure(message, p_.name));
+    keep_in_turn(p_, *message);
 }
 
 void node_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
