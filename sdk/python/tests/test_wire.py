@@ -95,10 +95,9 @@ def test_options_go_before_the_url_and_the_environment(monkeypatch, tmp_path):
     (tmp_path / "password").write_bytes(b"filed\r\n")
     os.environ.update(POSTHORN_USER="env", POSTHORN_PASSWORD_FILE=str(tmp_path / "password"))
     assert login() == {"user": "env", "password": "filed"}
-    for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
-        (tmp_path / "password").write_bytes("\ufeff größe \r\n \n".encode(encoding))
-        assert login()["password"] == " größe "
-    for wrong in (b"\n", b"one\ntwo\n", b"M\xfcnchen"):
+    (tmp_path / "password").write_bytes("\ufeff größe \r\n \n".encode())
+    assert login()["password"] == " größe "
+    for wrong in (b"\n", b"one\ntwo\n", b"M\xfcnchen", "one".encode("utf-16")):
         (tmp_path / "password").write_bytes(wrong)
         with pytest.raises(OSError, match="one line of UTF-8"):
             login()

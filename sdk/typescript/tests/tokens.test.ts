@@ -75,20 +75,16 @@ test('a node that names no expiry gets no token', async t => {
   assert.deepEqual(asked, []);
 });
 
-test('a password file is read as the command line reads it', t => {
+test('a password file has one line of UTF-8, with or without a byte order mark', t => {
   const folder = mkdtempSync(join(tmpdir(), 'posthorn-password-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const read = (content: string | Buffer) => {
     writeFileSync(join(folder, 'password'), content);
     return readSecretFile(join(folder, 'password'));
   };
-  const text = '\ufeff größe \r\n \n';
-  const utf16 = () => Buffer.from(text, 'utf16le');
-  const utf32 = () => Buffer.from([...text].join('\0').concat('\0'), 'utf16le');
-  for (const content of [text, utf16(), utf16().swap16(), utf32(), utf32().swap32()]) {
-    assert.equal(read(content), ' größe ');
-  }
-  for (const wrong of ['\n', '\ufeff', 'one\ntwo\n', Buffer.from('München', 'latin1')]) {
+  assert.equal(read('\ufeff größe \r\n \n'), ' größe ');
+  const encoded = [Buffer.from('München', 'latin1'), Buffer.from('\ufeffone', 'utf16le')];
+  for (const wrong of ['\n', '\ufeff', 'one\ntwo\n', ...encoded]) {
     assert.throws(() => read(wrong), /one line of UTF-8/);
   }
 });

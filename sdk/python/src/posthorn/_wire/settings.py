@@ -1,6 +1,5 @@
 """The addresses, the login and the certificates of a connection, from options and from the environment."""
 
-import codecs
 import os
 import re
 from collections.abc import Sequence
@@ -138,14 +137,10 @@ def _secret(variable: str) -> str | None:
 
 
 def _read_secret(path: str) -> str:
-    """Reads the file as the command line does: one line, without a byte order mark and the empty lines after it."""
-    data = Path(path).read_bytes()
-    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
-        encoding = "utf-32"
-    else:
-        encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+    """Returns the file's one line, without a byte order mark and the empty lines after it."""
     # An error of the decoder would contain the bytes.
-    found = re.fullmatch(r"([^\x00-\x1f\x7f-\x9f\ufffd]+)(?:[\r\n][ \t\r\n]*)?", data.decode(encoding, "replace"))
+    text = Path(path).read_text("utf-8-sig", "replace")
+    found = re.fullmatch(r"([^\x00-\x1f\x7f-\x9f\ufffd]+)(?:\n[ \t\n]*)?", text)
     if not found:
         raise OSError(f"{path} must contain one line of UTF-8, without control characters")
     return found[1]
