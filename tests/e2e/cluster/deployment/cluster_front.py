@@ -493,6 +493,7 @@ SCRAPING = """global:
   scrape_interval: 1s
 scrape_configs:
   - job_name: 'mq'
+    basic_auth: {username: 'anna', password: 'a secret'}
     static_configs:
       - targets: ['mq1:5672', 'mq2:5672', 'mq3:5672']
 """
