@@ -136,6 +136,7 @@ public:
     shown.cluster = &peers_;
     shown.membership = &membership_;
     shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
+    shown.is_mask_off = faults_.no_mask;
     if (const auto code = prepare_logins(); code != exit_code::ok) return to_int(code);
     shown.oauth = oauth_client_.get();
     live_door_ = std::make_unique<http::live_server>(outside_, shown, live_, pages_->version());

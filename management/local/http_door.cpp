@@ -49,7 +49,6 @@ struct http_door::impl {
     durable.attach(running);
     live.attach(running);
     if (amqp != nullptr) shown.frame_max = amqp->frame_max();
-    shown.is_mask_off = running.context().faults.no_mask;
     shown.trace = &trace;
     shown.history = &history;
     shown.durable = &durable;
