@@ -23,6 +23,7 @@ LEFT_OUT = {
     "they are about the survival of one process": ["user_exceptions."],
     "cluster_conservation.py plays their plans on three nodes": ["conservation."],
     "they list the awake actors of one process, or use its port for metrics": ["visible_names."],
+    "they give one node a network of its own": ["remote_logins."],
     "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],

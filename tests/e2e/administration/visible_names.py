@@ -102,7 +102,7 @@ def test_events_need_the_tag_monitoring(t):
 def test_a_policy_diverts_no_events(t):
     node = t.node()
     api = add_user(node, "policymaker", "policymaker", ".*", ".*", ".*")
-    api.ask("PUT", "policies/%2F/all", {"pattern": ".*", "apply-to": "exchanges", "definition": {"alternate-exchange": "amq.fanout"}}, 201)
+    api.ask("PUT", "policies/%2F/all", {"pattern": "direct|event", "apply-to": "exchanges", "definition": {"alternate-exchange": "amq.fanout"}}, 201)
     message = {"routing_key": "k", "properties": {}, "payload": "x", "payload_encoding": "string"}
 
     def alternates(exchange):

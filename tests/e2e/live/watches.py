@@ -4,7 +4,7 @@ from typing import Any
 
 from applications import add_user
 from harness import equal, poll, require
-from room_service import WITHIN, chat, chat_site, chat_worker, holder, issue, metric, watch
+from room_service import ROOMS, WITHIN, chat, chat_site, chat_worker, holder, issue, metric, watch
 from worker_client import caller
 
 EVALUATIONS = "posthorn_watch_queries_total"
@@ -98,14 +98,14 @@ def test_a_reader_fails_when_a_deploy_removes_its_output(t: Any) -> None:
 
 
 def test_ordinary_users_need_the_rights_of_the_query(t: Any) -> None:
-    site = chat_site(t)
+    site = chat_site(t, served=chat(tokenIssuers=["writer", "reader", "other"]))
     site.shop.request("room/a", "say")
     for name, write, read, errors in (("writer", "^room/", "", [None, None]), ("reader", "", "^room/", ["forbidden", None]),
                                       ("other", "^hall/", "^hall/", ["forbidden", "forbidden"])):
         add_user(site.node, name, write, read)
         client = caller(t, site.node, user=name, password="secret")
         equal([watch(client, "room/a").take().get("error"), client.call("read", to="room/a", output="log").get("error")], errors, name)
-        token = issue(client, "anna")["token"]
+        token = issue(client, "anna", ROOMS)["token"]
         equal(watch(site.client(token), "room/a").take().get("error"), errors[0], f"a token of {name}")
     for to, query in (("none/a", "count"), ("room/a", "none"), ("room/a", "say"), ("job/none", "progress")):
         equal(watch(site.shop, to, query).take().get("error"), "not_found", f"{to} {query}")

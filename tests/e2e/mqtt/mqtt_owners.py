@@ -42,7 +42,7 @@ def keeps_stored_sessions(s):
 def test_another_user_does_not_take_over_a_connection(t):
     s = with_ann(t)
     keeps_connections(s)
-    poll("the log names the user", lambda: "belongs to a user other than 'ann'" in s.node.log())
+    poll("the log names the user", lambda: "belongs to a user other than 'ann'" in s.node.log_tail(100))
 
 
 def test_another_user_neither_resumes_nor_discards_a_session(t):
