@@ -228,7 +228,10 @@ void link_session::release() {
 }
 
 bool link_session::hold() {
-  if (goal_ != link_goal::forward || phase_ > phase::running || held_count() == 0) return false;
+  if (goal_ != link_goal::forward || phase_ > phase::running) return false;
+  // A shovel from an exchange has an exclusive queue. Its parcel would be deleted with the connection.
+  const bool has_exclusive_queue = spec_.kind == link_kind::shovel && spec_.route.source.exchange;
+  if ((has_exclusive_queue && takes_parcels_ ? counts().pending : held_count()) == 0) return false;
   phase_ = phase::holding;
   clients_.destination = nullptr;
   has_started_ = false;
