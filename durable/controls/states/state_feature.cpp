@@ -393,9 +393,7 @@ void call_forget(node_context& node, const control_call& call, const completion&
   const auto check = [by = call.by](std::string_view actor) {
     // The error must not name an actor that the user may not read.
     if (!may_do_everything(by) && !by.may(permission::read, actor))
-      throw call_failure{
-          failure_kind::forbidden,
-          "the user may not read all actors that this would forget"};
+      throw call_failure{failure_kind::forbidden, "the user may not read all actors that this would forget"};
     require_change(by, actor);
   };
   start_erasure(
