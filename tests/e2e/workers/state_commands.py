@@ -313,9 +313,8 @@ def test_keys_of_maps_are_encrypted_as_they_are_written(t):
     site = bank(t)
     old, new = ({f"{age}-key-{number:04}": number for number in range(300)} for age in ("clear", "hidden"))
 
-    def keys_in_backup(name):
-        site.run(f"posthorn backup {site.node.data_dir} {name}")
-        stored = b"".join(each.read_bytes() for each in (site.folder / name).rglob("*") if each.is_file())
+    def keys_in(folder):
+        stored = b"".join(each.read_bytes() for each in pathlib.Path(folder).rglob("*") if each.is_file())
         return [age for age in ("clear", "hidden") if f"{age}-key-".encode() in stored]
 
     def notes():
@@ -329,10 +328,17 @@ def test_keys_of_maps_are_encrypted_as_they_are_written(t):
     site.client.tell("account/a", "note", {"text": "after"})
     wanted = [[*old.items(), ("last", "after"), ("more", 0)], list(new.items())]
     poll("clear and encrypted keys are read in order", lambda: notes() == wanted)
-    equal(keys_in_backup("mixed"), ["clear"])
+    site.run(f"posthorn backup {site.node.data_dir} mixed")
+    equal(keys_in(site.folder / "mixed"), ["clear"])
     site.run("posthorn actors export account/ > all.jsonl && posthorn actors import --replace --yes all.jsonl")
     equal(notes(), wanted)
-    equal(keys_in_backup("rewritten"), [])
+    # The backup may have the first import in its recent.log. The restored node replaces that file when it starts.
+    site.worker.kill()
+    site.node.stop()
+    site.run(f"posthorn backup {site.node.data_dir} rewritten && mv {site.node.data_dir} old-disk && posthorn restore rewritten {site.node.data_dir}")
+    site.node.start()
+    equal(notes(), wanted)
+    equal(keys_in(site.node.data_dir), [])
 
 
 def test_an_encrypted_backup_is_exported_with_its_key(t):
