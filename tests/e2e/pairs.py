@@ -37,6 +37,7 @@ LEFT_OUT = {
     "cluster_subscriptions.py runs subscriptions on three nodes": ["subscriptions.", "worker_rights."],
     "each node starts and supervises its own worker processes": ["supervised_processes."],
     "they use the metrics or a ZeroMQ port of one process": ["kept_messages.a_message_for_a_missing", "kept_messages.a_rejected_push"],
+    "it counts the letters that wait in their queue, and in a cluster one may wait in an outbox": ["kept_dead_letters.without_room_"],
     "a node hears of the size of another's kept messages a moment later": ["kept_messages.a_full_queue_", "kept_messages.empty_messages_"],
     "it fills the disk of one node": ["atomic_commits.on_a_full_disk"],
     "they count the commits of one node": ["atomic_commits.a_move_costs", "atomic_commits.an_expired_"],
