@@ -13,9 +13,9 @@ result<call_token> token_with_prefix(const std::string& prefix) {
                          prefix + R"("}]})");
 }
 
-vhost_permissions permissions_of_web(resource_permissions given) {
+vhost_permissions permissions_of_web(const resource_permissions& given) {
   vhost_permissions out{"web", "/"};
-  REQUIRE(out.set(std::move(given)).has_value());
+  REQUIRE(out.set(given).has_value());
   return out;
 }
 
