@@ -50,6 +50,7 @@ struct cluster_settings {
   unsigned link_threads =
       0;               // threads for large transfers between nodes; 0 chooses by the number of CPU cores
   bool relays = true;  // if false, the node neither uses a third node to bridge a cut link, nor acts as one
+
   // While the secret is being replaced, the file with the one that other nodes may still use.
   std::filesystem::path previous_secret_file{};
   // A node's certificate must contain one of these host names, IP addresses or patterns "*.DOMAIN". If empty, they are

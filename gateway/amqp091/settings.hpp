@@ -40,6 +40,7 @@ struct listen_settings {
   std::vector<gateway::protocol_entry> protocols{};  // served beside AMQP 0-9-1
   std::string anonymous_login_user = "guest";        // for local clients without credentials; empty: none
   std::string anonymous_login_pass = "guest";        // the password of that user
+
   // With a certificate and the host "*", logins from other hosts need TLS or a trusted proxy, unless this is true.
   bool allows_unencrypted_logins = false;
 };
