@@ -111,6 +111,9 @@ const deathWords: Record<string, string> = {
 };
 export const deathWord = (reason: string): string => deathWords[reason] ?? reason;
 
+/** Whether a dead letter with this reason never entered the queue that it names. */
+export const neverArrived = (reason: string): boolean => ['no_queue', 'refused'].includes(reason);
+
 /** Nothing is said of a message that is simply ready. */
 export const stateWord = (message: Message): string =>
   ({ ready: '', held: 'unacked', delayed: 'awaiting retry', dead: 'unroutable' })[message.state ?? 'ready'];

@@ -190,7 +190,8 @@ function Shown({ exchange }: { exchange: Exchange }) {
         <div>
           <h1>{titleOf(exchange)}</h1>
           <p class="muted">
-            A {exchange.type} exchange{vhost === '/' ? '' : ` in ${shortened(vhost, 40)}`}: a message goes{' '}
+            {exchange.type.startsWith('x-') ? 'An' : 'A'} {exchange.type} exchange
+            {vhost === '/' ? '' : ` in ${shortened(vhost, 40)}`}: a message goes{' '}
             {name === '' ? 'to the queue named by its routing key' : typeWords[exchange.type]}
             {more && `; ${more}`}
           </p>

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { link } from '../app/router';
-import { bodyOf, deathWord, editableText, type Message, stateWord } from '../live/message';
+import { bodyOf, deathWord, editableText, type Message, neverArrived, stateWord } from '../live/message';
 import { actorLabel } from '../live/names';
 import { usePath } from '../live/polled';
 import type { Consumer } from '../live/queue';
@@ -50,7 +50,7 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
           <b>{message.death.text ? printable(summaryOf(message.death.text)) : deathWord(message.death.reason)}</b>
           {!!message.death.queue && (
             <p>
-              {['no_queue', 'refused'].includes(message.death.reason) ? 'Meant for' : 'Dead-lettered from'}{' '}
+              {neverArrived(message.death.reason) ? 'Meant for' : 'Dead-lettered from'}{' '}
               {shortened(actorLabel(message.death.queue), 60)}.
             </p>
           )}

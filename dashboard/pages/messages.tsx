@@ -7,7 +7,7 @@ import { address, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { useWhole } from '../live/lists';
-import { bodyOf, type DeathGroup, deathWord, type Message, stateWord } from '../live/message';
+import { bodyOf, type DeathGroup, deathWord, type Message, neverArrived, stateWord } from '../live/message';
 import { actorLabel } from '../live/names';
 import { type Polled, refreshCount, usePath } from '../live/polled';
 import type { QueueRow } from '../live/queue';
@@ -124,7 +124,7 @@ function Reasons({ queue, filter }: { queue: QueueRow; filter: string }) {
           <b>{printable(summaryOf(group.text) || deathWord(group.reason))}</b>
           <em>{count(group.count)}</em>
           <span>
-            from {shortened(group.queue, 40)}
+            {neverArrived(group.reason) ? 'meant for' : 'from'} {shortened(group.queue, 40)}
             {group.handled > 0 && `, ${count(group.handled)} handled by workflows`}
             {!census.complete && `, among the first ${count(census.read)}`}
           </span>

@@ -24,6 +24,7 @@ function Deaths({ vhost, queue }: { vhost: string; queue: string }) {
       death
         ? shortened(
             `${summaryOf(death.text) || deathWord(death.reason)} (${activityOf(death.queue)?.kind ?? death.queue})`,
+            120,
           )
         : [],
     ),
