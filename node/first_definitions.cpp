@@ -75,9 +75,9 @@ result<std::vector<std::filesystem::path>> files_of_definitions(const std::files
 // One file may grant a right that a later one restricts, so the later ones are checked before the first is imported.
 result<void> check_later_files(const std::vector<std::filesystem::path>& files) {
   for (std::size_t i = 1; i < files.size(); ++i) {
-    const auto octets = whole_input(files[i].string());
-    if (!octets) return refused("access.definitions: " + octets.error().text);
-    if (const auto read = definitions_of(*octets); !read)
+    const auto bytes = whole_input(files[i].string());
+    if (!bytes) return refused("access.definitions: " + bytes.error().text);
+    if (const auto read = definitions_of(*bytes); !read)
       return refused("access.definitions: " + files[i].string() + ": " + read.error().text);
   }
   return {};

@@ -22,7 +22,7 @@
 // Such a file comes from another broker, another version or another program, and one entry that is of no use here spoils
 // nothing: it is left out, and said to be, with the reason ("policies[2] 'p': ..."). What is no mistake but means nothing here
 // (a pattern that cannot be matched in linear time, a section of a plugin) stands in `unread`, so that the next export has it
-// again. That a permission's user is not there, whoever imports finds out.
+// again. The import checks that a permission's user exists.
 //
 // A *restriction* is a permission, a topic permission, or a limit of a user or a virtual host. Skipping one would leave a user
 // with more rights than the file means, so one that cannot be read fails the whole file.

@@ -2,7 +2,7 @@
 // bindings.
 //
 // All that can be taken is taken, and what is there and not in the file, stays. What was left out is named with its reason, in
-// the answer and in the node's log; what is no mistake but means nothing here is kept, and given back by exports. A permission or a
+// the answer and in the node's log; valid entries without an effect here are kept for exports. A permission or a
 // limit that cannot be read fails the whole file (access/definitions/definitions.hpp).
 //
 // Threads   never waits; the answer comes on any thread, or at once.
