@@ -9,8 +9,8 @@ from random import Random
 import posthorn
 from posthorn._environment import REAL_ENVIRONMENT
 from posthorn._wire.items import Bodies
-from posthorn._workflows.execution import Execution
-from posthorn._workflows.history import Entry
+from posthorn._workflows.data.history import Entry
+from posthorn._workflows.replay.execution import Execution
 
 
 async def in_order(w, parts):

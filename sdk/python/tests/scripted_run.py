@@ -13,7 +13,7 @@ import posthorn
 from posthorn._wire.items import without_none
 from posthorn._wire.silence import Silence
 from posthorn._worker.dispatcher import Dispatcher
-from posthorn._workflows.cache import ExecutionCache
+from posthorn._workflows.tasks.cache import ExecutionCache
 
 BEGUN = {"e": "begun", "at": 1000, "body": {}}
 

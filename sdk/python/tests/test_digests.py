@@ -18,8 +18,8 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import posthorn
-from posthorn._workflows.plain_data import Arguments, digest_of_message, digest_of_value
-from posthorn._workflows.replay_check import Replica
+from posthorn._workflows.data.plain_data import Arguments, digest_of_message, digest_of_value
+from posthorn._workflows.tasks.replay_check import Replica
 from scripted_run import line_of, words
 
 line = partial(line_of, __file__)
@@ -404,6 +404,6 @@ def test_only_some_steps_of_a_long_history_get_a_replay(scripted_run: Any, monke
 
     run, replays = scripted_run(code), itertools.count()
     run.start()
-    monkeypatch.setattr("posthorn._workflows.step_task.Replica", lambda *one: [next(replays), Replica(*one)][1])
+    monkeypatch.setattr("posthorn._workflows.tasks.step_task.Replica", lambda *one: [next(replays), Replica(*one)][1])
     assert {run.one(do="step", step=step, previous=run.previous)["verdict"] for step in range(1, 201)} == {"done"}
     assert next(replays) == 5

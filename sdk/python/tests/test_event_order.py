@@ -192,7 +192,7 @@ def test_a_step_that_advances_its_run_confirms_the_order_only_if_the_node_asks(
         await named(w, "a")
         await w.sleep(5)
 
-    monkeypatch.setattr("posthorn._workflows.step_task._ADVANCE_MILLISECONDS_MAX", 10**9)
+    monkeypatch.setattr("posthorn._workflows.tasks.step_task._ADVANCE_MILLISECONDS_MAX", 10**9)
     run = scripted_run(code, check_replay=False)
     result = run.one(do="step", step=1, previous=run.start()["grant"], mayAdvance=True, inOrder=in_order, now=9000)
     at = result["advanced"]["at"]

@@ -17,7 +17,7 @@ import pytest
 
 import posthorn
 from posthorn._worker.options import WorkerSettings
-from posthorn._workflows.watchdog import thread_watchdog, time_to_charge
+from posthorn._workflows.hangs.watchdog import thread_watchdog, time_to_charge
 from real_node import PYTHONPATH
 from scripted_run import ScriptedRun, line_of, named
 
@@ -142,7 +142,7 @@ def test_a_hang_after_a_step_keeps_the_result_of_that_step(scripted_run: Any, mo
         await named(w, "first")
         await blocks()
 
-    monkeypatch.setattr("posthorn._workflows.step_task._ADVANCE_MILLISECONDS_MAX", sys.maxsize)
+    monkeypatch.setattr("posthorn._workflows.tasks.step_task._ADVANCE_MILLISECONDS_MAX", sys.maxsize)
     run = scripted_run(flow, timeout=TIMEOUT, check_replay=False)
     run.start()
     result = run.one(do="step", step=1, previous=run.previous, mayAdvance=True)
@@ -228,7 +228,7 @@ def test_debugged_code_is_not_interrupted(scripted_run: Any, debugger: str) -> N
 
 UNINTERRUPTIBLE = """
 import logging, sys, threading
-from posthorn._workflows import watchdog
+from posthorn._workflows.hangs import watchdog
 from scripted_run import ScriptedRun
 
 watchdog._GRACE_SECONDS = 0.1

@@ -17,7 +17,7 @@ from mock_node import MockConnection, MockNode, mock_node
 from posthorn._wire import connection, silence
 from posthorn._wire.items import Item
 from posthorn._worker import kept_results, threads
-from posthorn._workflows import call_slots
+from posthorn._workflows.attempts import call_slots
 from real_node import until
 
 LIMIT = 1000

@@ -475,7 +475,7 @@ def test_a_step_advances_its_run_unless_another_is_open_and_a_finished_run_leave
         await asyncio.gather(named(w, "a"), named(w, "b"))
         return [await named(w, "c")]
 
-    monkeypatch.setattr("posthorn._workflows.step_task._ADVANCE_MILLISECONDS_MAX", sys.maxsize)
+    monkeypatch.setattr("posthorn._workflows.tasks.step_task._ADVANCE_MILLISECONDS_MAX", sys.maxsize)
     run = scripted_run(flow, check_replay=False)
     attempt = partial(run.one, do="step", mayAdvance=True)
     run.start()

@@ -220,7 +220,7 @@ def test_polling_stops_the_run(scripted_run, monkeypatch):
         while not step.done():
             await asyncio.sleep(0)  # polls
 
-    monkeypatch.setattr("posthorn._workflows.loop.CALLBACKS_MAX", 100)
+    monkeypatch.setattr("posthorn._workflows.event_loop.loop.CALLBACKS_MAX", 100)
     result = run.start()
     assert result["hung"]
     assert result["reason"].endswith(f"without waiting for a step\n    at {line_of(__file__, 'polls')}")

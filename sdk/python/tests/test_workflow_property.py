@@ -28,9 +28,9 @@ from generated_runs import (
     cases,
     workflow_of,
 )
-from posthorn._workflows.execution import Execution
-from posthorn._workflows.notes import Notes
-from posthorn._workflows.step import Sleep
+from posthorn._workflows.replay.execution import Execution
+from posthorn._workflows.replay.notes import Notes
+from posthorn._workflows.steps.step import Sleep
 from posthorn.testing import TestNode
 
 EXAMPLES = int(os.environ.get("POSTHORN_TEST_EXAMPLES", "10"))

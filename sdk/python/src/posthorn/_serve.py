@@ -15,7 +15,7 @@ from ._wire.settings import ConnectionOptions
 from ._wire.socket_transport import SocketTransport
 from ._worker.dispatcher import Dispatcher
 from ._worker.options import WorkerOptions
-from ._workflows.cache import ExecutionCache
+from ._workflows.tasks.cache import ExecutionCache
 from .errors import ClosedError
 
 start_observers: list[Callable[[str, str], None]] = []

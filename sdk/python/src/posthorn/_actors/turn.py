@@ -17,7 +17,7 @@ from .._user import User
 from .._wire.items import body_at
 from .._workflows.activity import Activity
 from .._workflows.messages import Signal
-from .._workflows.steps import message_entry
+from .._workflows.steps.steps import message_entry
 from ..errors import detail_of
 from .answer import ask_id
 from .recorder import Recorder, current_recorder

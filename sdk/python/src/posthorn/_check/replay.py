@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from .._environment import REAL_ENVIRONMENT
 from .._strict import Strictness, strictness
 from .._wire.items import Item
-from .._workflows.execution import Execution
-from .._workflows.history import Entry
+from .._workflows.data.history import Entry
+from .._workflows.replay.execution import Execution
 from .._workflows.workflow import Workflow
 from .exported_runs import ExportedRun
 

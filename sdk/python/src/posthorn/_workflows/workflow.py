@@ -17,18 +17,18 @@ from .._kind import KindOptions, manifest_options
 from .._output import Outputs
 from .._worker.task import Task, TaskHost
 from ..errors import DecodeError, PosthornError, Reject
-from .cache import ExecutionCache
-from .context import WorkflowContext
-from .execution import Execution
+from .data.history import Entry
+from .data.readers import InputReader
+from .event_loop.loop import Abandoned
 from .function_kind import FunctionKind, check_name
-from .history import Entry
-from .loop import Abandoned
 from .messages import Signal, Update
-from .notes import Subject, Unreadable
 from .options import IdReuse, check_reuse
-from .readers import InputReader
-from .run_task import advance_run
-from .step_task import attempt_step
+from .replay.execution import Execution
+from .replay.notes import Subject, Unreadable
+from .steps.context import WorkflowContext
+from .tasks.cache import ExecutionCache
+from .tasks.run_task import advance_run
+from .tasks.step_task import attempt_step
 
 __all__ = ["IdReuse", "Workflow", "WorkflowOptions", "check_reuse", "remote_workflow", "workflow"]
 

@@ -1,0 +1,1 @@
+"""Runs the function of a step, a compensation or an activity."""

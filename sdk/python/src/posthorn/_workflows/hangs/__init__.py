@@ -1,0 +1,1 @@
+"""Notices and interrupts workflow code that does not yield."""

@@ -1,0 +1,554 @@
+"""One pass through the code of a run."""
+
+from __future__ import annotations
+
+import asyncio
+import decimal
+import time
+import weakref
+from collections.abc import Awaitable, Callable
+from contextvars import Context, copy_context
+from dataclasses import dataclass
+from functools import partial
+from types import FrameType
+from typing import TYPE_CHECKING, Any, Literal, Self
+
+from ..._environment import Environment
+from ..._hooks import Hooked, HookInfo, workflow_hooks
+from ..._scope import running
+from ..._source_lines import describe_error, line_of_function, with_line
+from ..._strict import Strictness, current_strictness, strictness
+from ..._user import parse_user
+from ..._wire.items import check_size
+from ..._worker.hang_policy import HangPolicy
+from ..._worker.task import logger
+from ...errors import TooLargeError
+from ..data.failures import decisive_error, failure_reason
+from ..data.history import Entry
+from ..data.plain_data import captured_names, digest_of_message
+from ..event_loop.blocking_io import watch_blocking_io
+from ..event_loop.lines import raising_line, running_line, waiting_lines
+from ..event_loop.loop import WorkflowLoop
+from ..hangs.watchdog import thread_watchdog
+from .cursor import Cursor, Mismatch, OpenStep
+from .decimal_context import use_decimal_context
+from .notes import Notes
+from .unawaited import Unawaited
+
+if TYPE_CHECKING:
+    from ..attempts.attempt import Call
+    from ..workflow import Workflow
+    from .captures import LateValues
+
+Code = Callable[[], Awaitable[bytes | None]]
+
+_STEPS_MAX = 100_000
+_SLICE_SECONDS = 0.05
+TIMED_KINDS = ("sleep", "signal", "update")
+# Unwinding may follow a hang at once, so it gets only a part of the limit.
+_UNWIND_SHARE = 0.1
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    verdict: Literal["done", "continued", "failed", "stopped"]
+    body: bytes | None = None
+    reason: str | None = None
+
+
+class Misuse(RuntimeError):
+    """Code outside of a workflow has used its steps."""
+
+
+class Execution:
+    """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it.
+
+    Its code gets a copy of its caller's context variables. They include the strictness and the hooks.
+    """
+
+    # Python is slow with more than 30 attributes in a dictionary.
+    __slots__ = (
+        "__weakref__",
+        "_context",
+        "_holders",
+        "attributes",
+        "body_max",
+        "cursor",
+        "end_count",
+        "ending",
+        "environment",
+        "event_at",
+        "event_count",
+        "functions",
+        "hang",
+        "hang_policy",
+        "has_code_ended",
+        "history",
+        "is_assuming",
+        "is_cleaning_up",
+        "is_event_new",
+        "is_in_order",
+        "is_in_predicate",
+        "is_making_value",
+        "is_strict",
+        "late_values",
+        "loop",
+        "may_assume",
+        "may_log",
+        "misuse",
+        "name",
+        "notes",
+        "now",
+        "progress",
+        "revisions",
+        "signal_handlers",
+        "steps_without_replay",
+        "strictness",
+        "task_at",
+        "traceparent",
+        "unawaited",
+        "versions",
+        "workflow",
+    )
+
+    of = "workflow"
+    is_open = True
+    reports_doubts = False
+
+    def __init__(
+        self,
+        workflow: Workflow[..., Any],
+        name: str,
+        history: list[Entry],
+        body_max: int,
+        environment: Environment,
+        hang_policy: HangPolicy | None = None,
+    ) -> None:
+        watch_blocking_io()
+        self.workflow = workflow
+        self.name = name
+        self.history = history
+        self.body_max = body_max
+        self.environment = environment
+        self.hang_policy = hang_policy or HangPolicy()
+        self.cursor = Cursor(history)
+        self.loop = WorkflowLoop(self)  # type: ignore[abstract]
+        self.functions: dict[int, Call] = {}
+        """The functions of open steps and of compensations."""
+        self.versions: dict[str, int] = {}
+        """The guards that the code has asked for, with the numbers that it got."""
+        self.may_assume = len(history) > 1 and not history[-1].unfinished
+        """A guard at the end of the history counts as passed. See `has_assumed_wrongly`."""
+        self.is_assuming = False
+        self.revisions = workflow.revisions
+        self.now = 0
+        """The time of the code."""
+        self.event_at = 0
+        self.task_at = 0
+        """The date at which the node has sent the current task."""
+        self.traceparent: str | None = None
+        self.signal_handlers: dict[str, object] = {}
+        self.is_in_order = False
+        """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
+        self.is_event_new = False
+        """No execution has seen the last event before."""
+        self.event_count = 0
+        self.end_count = 0
+        self.steps_without_replay = 0
+        """Counts the attempts that have taken their functions from this execution despite the replay check."""
+        self.progress: bytes | None = None
+        self.attributes: dict[str, str | None] = {}
+        """The changes since the last result."""
+        self.ending: Ending | None = None
+        self.misuse: str | None = None
+        """Describes a use of `w` from outside. Any thread may set it."""
+        self.hang: str | None = None
+        """Describes code that has not yielded in time. The watchdog's thread may set it."""
+        self.may_log = False
+        self.has_code_ended = False
+        self.is_cleaning_up = False
+        self.is_making_value = False
+        self.is_in_predicate = False
+        self._holders = 0
+        self._context = copy_context()
+        # Only its history may give a run another decimal context than the default one.
+        self._context.run(decimal.setcontext, decimal.Context())
+        self._context.run(running.set, self)
+        service = current_strictness()
+        self.is_strict = service.is_strict
+        self.strictness = Strictness(service.is_strict, service.warn)
+        """This one only warns while the code replays entries of version 0.4."""
+        self._context.run(strictness.set, self.strictness)
+        self.notes = Notes(self)
+        self.late_values: LateValues | None = None
+        self.unawaited = self._context.run(Unawaited, self)
+
+    def __enter__(self) -> Self:
+        self.hold()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+    def hold(self) -> None:
+        self._holders += 1
+
+    def release(self) -> None:
+        self._holders -= 1
+        if self._holders == 0:
+            self.may_log = False
+            self.stop("it has left the worker's memory")
+            self.functions.clear()
+            self.late_values = None
+            hang = self.hang
+            self._context.run(self.loop.close)
+            self.signal_handlers.clear()
+            if self.hang is not hang:
+                logger.error("%s: a `finally` block was interrupted as the run left memory: %s", self.name, self.hang)
+            # Without these cycles, the garbage collector has little work with runs that have ended.
+            self.loop.execution = self.notes.execution = self.unawaited.execution = weakref.proxy(self)
+            self._context = Context()
+
+    @property
+    def size(self) -> int:
+        return self.cursor.size
+
+    @property
+    def present(self) -> int:
+        """A new deadline counts from this date. After an outage, it is later than the time of the code."""
+        return max(self.task_at, self.event_at)
+
+    @property
+    def is_replaying(self) -> bool:
+        """Is false outside of the workflow's code, as in a step."""
+        return self.loop.is_running() and (not self.may_log or self.is_assuming or self.cursor.is_replaying)
+
+    @property
+    def stop_reason(self) -> str | None:
+        return self.ending.reason if self.ending and self.ending.verdict == "stopped" else None
+
+    @property
+    def hang_seconds(self) -> float:
+        return self.hang_policy.seconds(self.workflow.timeout) * (_UNWIND_SHARE if self.loop.is_closed() else 1)
+
+    @property
+    def may_exit(self) -> bool:
+        return self.hang_policy.may_exit
+
+    def describe_hang(self, frame: FrameType) -> str:
+        """The watchdog's thread calls this, with the frame that is running."""
+        if self.stop_reason and not self.loop.is_closed():
+            # The steps of a stopped run do nothing, which can make a loop endless.
+            return self.stop_reason
+        module = self.workflow.module
+        starts = (entry for entry in reversed(self.history[: self.cursor.matched]) if entry.e == "started")
+        place = next((f"after step {one.step} ({one.step_in_words()})" for one in starts), "before its first step")
+        return with_line(
+            f"its code did not yield for {self.hang_seconds:.3g} s {place}: "
+            "look for an endless loop, and move long computations and blocking calls into `w.step`",
+            running_line(module, frame) or waiting_lines(self.loop, module),
+        )
+
+    def awaits_only(self, step: int) -> bool:
+        """Returns true if nothing but the end of this step, or a cancellation, can resume the code."""
+        steps = self.cursor.open
+        if self.ending or self.misuse or step not in steps or len(steps) > 2:
+            return False
+        return all(number == step or one.start.kind == "on_cancel" for number, one in steps.items())
+
+    async def replay(self, is_aborted: Callable[[], bool] = bool) -> None:
+        """Runs the code through its history. The worker's other tasks go on during a long replay."""
+        while True:
+            await self.hang_policy.silence.catch_up()
+            if is_aborted() or not self.replay_slice():
+                return
+            await asyncio.sleep(0)
+
+    def replay_slice(self) -> bool:
+        """Returns true if the replay is not complete yet."""
+        interrupter, end = thread_watchdog().interrupter, time.monotonic() + _SLICE_SECONDS
+        # This saves two system calls for each event.
+        interrupter.begin()
+        try:
+            if self.cursor.matched == 0:
+                self._begin()
+            while not self.stop_reason:
+                if time.monotonic() > end:
+                    return True
+                if not self._replay_event():
+                    break
+        except Mismatch as mismatch:
+            self.ending = None
+            self.stop_here(self._describe(mismatch))
+        finally:
+            interrupter.end()
+        return False
+
+    def has_assumed_wrongly(self) -> bool:
+        """Returns true after a replay that a new execution has to repeat, with `follow`.
+
+        Earlier code may have passed a guard at the end of the history without recording anything, so the guard gives 0.
+        If the code then adds an entry or does not wait, no code had passed it.
+        """
+        return self.is_assuming and bool(self.cursor.has_added or self.ending or self._first_awaited() is None)
+
+    def follow(self, earlier: Execution) -> None:
+        """Gives a guard at the end of the history its number."""
+        self.may_assume = False
+        self.notes.take_unsent(earlier.notes)
+
+    def deliver(self, event: Entry, is_new: bool = True) -> None:
+        """Ends an open step, and lets the code run until it waits."""
+        self.is_assuming = False
+        step = self._close(event)
+        self.event_count += 1
+        self.unawaited.first_new_step = self.cursor.step_count + 1
+        self.event_at = event.at or self.event_at
+        self.now = event.since or self.event_at
+        self.is_in_order, self.is_event_new = event.since is not None, is_new
+        if step.start.kind != "on_cancel":
+            self.strictness.is_strict = self.is_strict and (is_new or self.is_in_order)
+        self._run(lambda: step.on_event(event))
+
+    def may_record(self) -> bool:
+        """Returns false if the execution is over. Raises `Misuse` for a caller that is not its workflow code."""
+        if self.loop.is_closed():
+            return False
+        if not self.loop.is_running():
+            reason = "its code uses `w` or its futures inside a step, or from another thread"
+            self.misuse = with_line(reason, running_line(self.workflow.module))
+            raise Misuse(self.misuse)
+        if self.is_making_value:
+            self.stop_here("the function of `w.run` uses `w`")
+        elif self.is_in_predicate:
+            self.stop_here("the predicate of `w.condition` uses `w`: it may only read variables")
+        return self.ending is None
+
+    def start(self, start: Entry) -> Entry | None:
+        """Returns the entry of a step's start, which is the recorded one in a replay. `None` if the run is over."""
+        if not self.may_record():
+            self.unawaited.on_ignored(start)
+            return None
+        if self.cursor.step_count == _STEPS_MAX:
+            self.stop_here(f"it has {_STEPS_MAX} steps: use `w.continue_as_new` to bound its history")
+            return None
+        try:
+            if start.body and not start.digest and start.kind not in ("run", "version", "write"):
+                start.digest = digest_of_message(start.body, start.routingKey)
+            if start.digest and self.revisions:
+                start.revision = self.revisions.get(start.revised_name) or None
+            if self.cursor.is_replaying and self.cursor.has_next(start):
+                self.compare_digests(start, self.history[self.cursor.matched])
+            elif start.body:
+                check_size(start.body, self.body_max, "the value")
+            return None if self.ending else self.cursor.start(start)
+        except (Mismatch, TooLargeError) as error:
+            self.stop_here(self._describe(error))
+            return None
+        finally:
+            start.earlier_digests = None
+
+    def compare_digests(self, start: Entry, recorded: Entry) -> None:
+        if recorded.digest == start.digest or not (recorded.digest and start.digest):
+            return
+        if start.has_function and captured_names(recorded.digest) != captured_names(start.digest):
+            return
+        if recorded.revision == start.revision and recorded.digest not in (start.earlier_digests or tuple)():
+            name = start.revised_name
+            self.refuse(
+                f"its code gives '{name}' other data than its history has recorded. Sort sets, and take times and "
+                "random values from `w`. If the change is on purpose, guard it with `w.version`, or give the workflow "
+                f"the option revisions={{{name!r}: {(start.revision or 0) + 1}}}",
+                running_line(self.workflow.module) or line_of_function(self.workflow),
+            )
+
+    def start_waiting(self, step: OpenStep) -> Entry | None:
+        start = step.start
+        if start.within is not None and start.due is None and start.kind in TIMED_KINDS:
+            start.due = self.present + start.within
+        if recorded := self.start(start):
+            self.cursor.open[recorded.step] = step
+        return recorded
+
+    def withdraw(self, step: int) -> None:
+        if self.may_record() and step in self.cursor.open:
+            self.functions.pop(step, None)
+            self.cursor.withdraw(step)
+
+    def version(self, change: str, newest: int) -> int:
+        """Returns the number of a guard. After a rollback, the recorded one may exceed `newest`."""
+        if change not in self.versions:
+            passed = self.cursor.passed
+            recorded = passed.versions[change] if change in passed.versions else self._record_version(change, newest)
+            passed.is_from_other_code |= recorded > newest
+            self.versions[change] = min(recorded, newest)
+        return self.versions[change]
+
+    def clean_up(self, code: Code) -> None:
+        """Abandons the workflow's code, whose open steps the node has withdrawn, and runs `code` instead."""
+        self.is_cleaning_up = True
+        while self.cursor.open:
+            self.functions.pop(self.cursor.open.popitem()[0], None)
+        self.unawaited.forget()
+        self.signal_handlers.clear()
+        self.loop.conditions.clear()
+        self.loop.has_new_handler = self.loop.is_catching_up = False
+        self.loop.create_task(self._run_code(code))
+
+    def finish(self, ending: Ending) -> None:
+        """The first ending counts. Afterwards, the code's steps are ignored and never end."""
+        if self.ending is None:
+            self.ending = ending
+            self.has_code_ended = True
+
+    def end_with(self, error: BaseException) -> None:
+        """Fails the run after an exception of its code, or stops it if that is a bug."""
+        if self.ending is None:
+            self.has_code_ended = True
+            if reason := failure_reason(error):
+                self.finish(Ending("failed", reason=reason))
+            else:
+                self.stop_at(error)
+        elif self.ending.verdict == "continued" and isinstance(error, Exception):
+            self.refuse(
+                f"its code raises {type(error).__name__} after `w.continue_as_new`, so that exception is lost",
+                raising_line(error, self.workflow.module),
+                self.strictness.is_strict,
+            )
+
+    def stop(self, reason: str) -> None:
+        self.ending = self.ending or Ending("stopped", reason=reason)
+
+    def overrule(self, reason: str) -> None:
+        """Stops the run, even if its code has returned."""
+        if not self.stop_reason:
+            self.ending = Ending("stopped", reason=reason)
+
+    def refuse(self, text: str, line: str | None, stops: bool | None = None) -> None:
+        """Stops a strict run, and warns in any other. The text must not vary with the run or its values."""
+        text = with_line(text, line or line_of_function(self.workflow))
+        if self.is_strict if stops is None else stops:
+            self.overrule(text)
+        else:
+            self.strictness.warn(text)
+
+    def doubt(self, text: str, line: str | None) -> None:
+        """Only the check before a deploy reports what a history of version 0.4 cannot confirm."""
+        if self.reports_doubts:
+            self.refuse(text, line, stops=False)
+
+    def stop_here(self, reason: str) -> None:
+        """Names the line at which the code runs, or else those at which it waits."""
+        if self.ending is None:
+            module = self.workflow.module
+            line = (self.loop.is_running() and running_line(module)) or waiting_lines(self.loop, module)
+            self.stop(with_line(reason, line or line_of_function(self.workflow)))
+
+    def stop_at(self, error: BaseException) -> None:
+        if self.ending is None:
+            described = describe_error(decisive_error(error), self.workflow)
+            self.stop(f"its code raised an exception after step {self.cursor.step_count}: {described}")
+
+    def stop_if_stalled(self) -> None:
+        if self._first_awaited() is not None:
+            return
+        if self.loop.conditions:
+            self.stop_here(
+                "its code waits for a condition that nothing can change, because no step is open: "
+                "add a `timeout`, or a handler with `w.on_signal` or `w.on_update`"
+            )
+        else:
+            self.stop_here("its code waits for something that is not a step, and no step is open that could wake it")
+
+    def _describe(self, error: Exception) -> str:
+        if isinstance(error, Mismatch) and error.is_at_sleep and self.loop.conditions:
+            return f"{error}. The timeout of a condition is a sleep: add or remove one only behind `w.version`"
+        return str(error)
+
+    def _first_awaited(self) -> str | None:
+        starts = (step.start for step in self.cursor.open.values())
+        return next((start.step_in_words() for start in starts if start.kind != "on_cancel"), None)
+
+    def _begin(self) -> None:
+        begun = self.cursor.expected
+        if begun is None or begun.e != "begun":
+            self.stop("its history does not begin with its input")
+            return
+        self.now = self.event_at = self.cursor.advance(begun).at or 0
+        self.is_event_new = begun.note is None and len(self.history) == 1
+        self.strictness.is_strict = self.is_strict and (self.is_event_new or begun.note is not None)
+        program = decimal.getcontext()
+
+        def first() -> None:
+            use_decimal_context(self, program)
+            self.loop.create_task(self._run_code(lambda: self.workflow.execute(self, begun)))
+
+        self._run(first)
+
+    def _replay_event(self) -> bool:
+        event = self.cursor.seek(self.cursor.is_awaited, is_idle=True)
+        if self.ending is None:
+            self.cursor.check_withdrawals()
+        if event is None:
+            return False
+        if not self.cursor.is_awaited(event):
+            awaited = self._first_awaited() or "something that is not a step"
+            raise Mismatch(event, "ends" if self.ending else f"waits for {awaited}")
+        if self.ending is None:
+            self.deliver(event, is_new=False)
+        # A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
+        elif self._close(event).start.kind == "on_cancel":
+            self.ending = Ending("done")
+        return True
+
+    def _close(self, event: Entry) -> OpenStep:
+        self.functions.pop(self.cursor.advance(event).step, None)
+        return self.cursor.open.pop(event.step)
+
+    def _run(self, first: Callable[[], object]) -> None:
+        try:
+            self._context.run(self.loop.run, first)
+            if self.late_values and not self.stop_reason:
+                self.late_values.check()
+            if not self.stop_reason and (self.ending or self.loop.failed or self.unawaited.has_losers):
+                self._context.run(self.unawaited.check)
+        except Exception as error:
+            self.stop_at(error)
+        if self.hang:
+            # The code may have caught the interruption, so nothing that it has done afterwards counts.
+            self.has_code_ended = False
+            self.ending = Ending("stopped", reason=self.hang)
+
+    async def _run_code(self, code: Code) -> None:
+        # Clean-up code may wake the abandoned code. The end of that code does not count.
+        is_clean_up = self.is_cleaning_up
+        try:
+            if hooks := workflow_hooks.get():
+                with Hooked(hooks, self._hook_info()):
+                    body = await code()
+            else:
+                body = await code()
+            if is_clean_up == self.is_cleaning_up:
+                self.finish(Ending("done", body and check_size(body, self.body_max, "the result")))
+        except BaseException as error:
+            if self.loop.is_closed() or isinstance(error, KeyboardInterrupt):
+                raise
+            if is_clean_up == self.is_cleaning_up:
+                self.end_with(error)
+
+    def _hook_info(self) -> HookInfo:
+        begun, name = self.history[0], self.workflow.name
+        starter = partial(parse_user, begun.user)
+        return HookInfo(
+            "workflow", self.name, name, 0, self.traceparent, begun.body, lambda: self.is_replaying, starter
+        )
+
+    def _record_version(self, change: str, newest: int) -> int:
+        start = Entry(kind="version", name=change, body=b"%d" % newest)
+        if self.may_record() and not self.cursor.has_next(start):
+            if self.cursor.is_replaying:
+                return 0
+            self.is_assuming |= self.may_assume and not self.cursor.has_added
+            if self.is_assuming:
+                return 0
+        return int((self.start(start) or start).body or newest)

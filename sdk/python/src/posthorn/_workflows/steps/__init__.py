@@ -1,0 +1,1 @@
+"""The `w` that workflow code gets, and the futures of its steps."""

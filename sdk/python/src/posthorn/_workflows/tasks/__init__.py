@@ -1,0 +1,1 @@
+"""Runs the tasks that the node sends for a run."""
