@@ -39,3 +39,8 @@ def check_switch(given: object, option: str, variable: str, default: bool) -> bo
     if text and text not in ("0", "1"):
         raise ValueError(f"{variable} must be 0 or 1, but is {text!r}")
     return text == "1" if text else default
+
+
+def check_strict(option: object) -> None:
+    if option is not None and option is not True:
+        raise ValueError("every service is strict: remove the option")

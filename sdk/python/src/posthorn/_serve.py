@@ -70,9 +70,7 @@ class Worker:
         if os.environ.get(CHECK_VARIABLE):
             service = self._dispatcher.service
             workflow_hooks.set(self._dispatcher.settings.hooks)
-            await check_instead_of_serving(
-                service.name, service.kinds.values(), self._connection, self._dispatcher.settings.strict
-            )
+            await check_instead_of_serving(service.name, service.kinds.values(), self._connection)
         try:
             await self._dispatcher.start()
         except asyncio.CancelledError:
@@ -116,7 +114,7 @@ def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]
         UnavailableError: No node answered within `connect_timeout`.
 
     Example:
-        posthorn.serve("shop", [Stock, order], strict=True)
+        posthorn.serve("shop", [Stock, order])
     """
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("serve() blocks: in an asyncio program, use 'async with posthorn.Worker(...)'")

@@ -5,7 +5,6 @@ from typing import Any, NamedTuple
 from .._codec import Codec, parse_json
 from .._codec.parts import all_parts, differs, is_mutable
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 from ..errors import EncodeError
 
 _COPIES_MAX = 1000
@@ -67,8 +66,7 @@ class MapCopies:
                     f"a value of the map '{copy.map}' was changed, but the map stores only what is assigned: "
                     f"write self.{copy.map}[key] = value after the change, or change a copy.deepcopy() of it"
                 )
-                current_strictness().refuse(with_line(text, copy.line or line_of_function(handler)))
-                return
+                raise RuntimeError(with_line(text, copy.line or line_of_function(handler)))
 
     def _drop_older_half(self) -> None:
         """A handler may iterate over a map that does not fit in memory. A few changed values suffice for the check."""

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
-from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._scope import running
 from .._source_lines import line_of_function, with_line
-from .._strict import Strictness
 from .._user import User, parse_user
 from .._wire.items import Bodies, Item, without_none
 from .._worker.forgotten_work import ForgottenWork
@@ -75,11 +73,6 @@ class Recorder:
         self.has_read_user = True
         return parse_user(self.message.get("user"))
 
-    @property
-    def strictness(self) -> Strictness:
-        host = self.task.host
-        return Strictness(host.settings.strict, partial(host.warn, self.kind.name))
-
     def forgotten_work(self) -> ForgottenWork | None:
         if self.is_open and self.work is None:
             self.work = ForgottenWork(self.handler, is_of_scope=True)
@@ -103,7 +96,7 @@ class Recorder:
         state, effect_count = self._at_forget
         has_effect = any(one["do"] in ("put", "remind", "timer") for one in self.effects[effect_count:])
         if has_effect or self._snapshot() != state:
-            self.strictness.refuse(with_line(_WRITE_AFTER_FORGET, line_of_function(self.handler)))
+            raise RuntimeError(with_line(_WRITE_AFTER_FORGET, line_of_function(self.handler)))
 
     async def read(self, what: str, **fields: object) -> Item:
         self._check_open()

@@ -5,7 +5,6 @@ from typing import Any
 
 from .._codec.parts import is_mutable, parts_of
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 
 
 def check_shared_parts(state: object, handler: object) -> None:
@@ -19,8 +18,7 @@ def check_shared_parts(state: object, handler: object) -> None:
                 f"one object is both in {places[id(value)]} and in {path}, and would come back as two: "
                 "store it once and refer to it by a key, or store a copy.deepcopy() of it"
             )
-            current_strictness().refuse(with_line(text, line_of_function(handler)))
-            return
+            raise RuntimeError(with_line(text, line_of_function(handler)))
         places[id(value)] = path
         has_items = isinstance(value, dict | list | tuple | set | frozenset | deque)
         pending += ((f"{path}[]" if has_items else f"{path}.{key}", part) for key, part in parts_of(value))

@@ -13,7 +13,6 @@ from .._codec.instances import attributes_of
 from .._codec.parts import is_mutable
 from .._codec.records import Field, Record
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 from .maps import Map
 
 Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
@@ -83,7 +82,7 @@ class StateFormat:
         self.dump(self.parse(None))
         for base, name, value in _class_attributes(self._class):
             if name not in self._attributes and is_mutable(value):
-                current_strictness().refuse(with_line(_shared_by_all(base, name), line_of_function(base)), TypeError)
+                raise TypeError(with_line(_shared_by_all(base, name), line_of_function(base)))
 
     def _migrated(self, body: bytes, version: int) -> Any:
         if version > self.version:

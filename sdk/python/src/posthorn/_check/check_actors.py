@@ -1,16 +1,14 @@
 """Tries new code on stored states."""
 
 from collections.abc import Iterable
-from contextvars import copy_context
 from typing import Any
 
 from .._actors.actor_kind import ActorKind
-from .._arguments import check_integer
+from .._arguments import check_integer, check_strict
 from .._client.actor_lines import LineReader, LineSource, exact_json, lines_of, parse_exactly, problem_of
 from .._client.client import Client
 from .._kind import kind_of
 from .._source_lines import describe_error
-from .._strict import is_strict, own_strictness, strictness
 from ..errors import ExportError, ForbiddenError, NotFoundError
 from .actors_report import ActorsReport, IgnoredField, KindReport
 
@@ -26,16 +24,16 @@ def check_actors(kinds: Iterable[object], source: Client | LineSource, *, strict
     Args:
         kinds: The definitions, as for `serve`.
         source: A blocking client or a test node; or an export, as a path, an open file or lines.
-        strict: As for `serve`. Default: `POSTHORN_STRICT` is 1.
+        strict: `True` has no effect, and `False` is an error.
 
     Example:
         report = posthorn.check_actors([Account], client)
         assert report.passed, str(report)
     """
-    checker, context = _Checker(actors_among(kinds)), copy_context()
-    context.run(strictness.set, own_strictness(is_strict(strict)))
+    check_strict(strict)
+    checker = _Checker(actors_among(kinds))
     try:
-        context.run(checker.run, source)
+        checker.run(source)
     except Exception as error:
         checker.report.failure = str(error)
         checker.report.is_refused = isinstance(error, ForbiddenError)

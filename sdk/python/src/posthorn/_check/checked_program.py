@@ -42,13 +42,11 @@ class _Outcome(NamedTuple):
         return are_states_right and (runs is None or runs.passed)
 
 
-async def check_instead_of_serving(
-    service: str, kinds: Iterable[object], connection: ConnectionOptions, strict: bool
-) -> None:
+async def check_instead_of_serving(service: str, kinds: Iterable[object], connection: ConnectionOptions) -> None:
     """Never returns. The process ends when all workers that have started together are checked."""
 
     async def check() -> bool:
-        outcome = await asyncio.to_thread(_check, list(kinds), connection, strict)
+        outcome = await asyncio.to_thread(_check, list(kinds), connection)
         print(f"service {service}", *(report for report in outcome if report is not None), sep="\n", flush=True)
         return outcome.passed
 
@@ -58,31 +56,31 @@ async def check_instead_of_serving(
     os._exit(PASSED if all(passes) else FAILED)
 
 
-def _check(kinds: list[object], connection: ConnectionOptions, strict: bool) -> _Outcome:
+def _check(kinds: list[object], connection: ConnectionOptions) -> _Outcome:
     request = json.loads(os.environ[CHECK_VARIABLE])
     actors = [] if request.get("skipsStates") else list(actors_among(kinds).values())
     runs, states = request.get("file"), request.get("states")
     if (runs, states) != (None, None):
-        return _check_files(kinds, runs, states, strict)
+        return _check_files(kinds, runs, states)
     try:
         with Client(**connection) if request.get("url") is None else Client(url=request["url"]) as client:
-            of_states = check_actors(actors, client, strict=strict) if actors else None
+            of_states = check_actors(actors, client) if actors else None
             # Without a workflow, the check of runs fails. That is right only if nothing else was checked.
             checks_runs = _has_workflow(kinds) or of_states is None or of_states.is_refused
-            return _Outcome(check_runs(kinds, client, strict=strict) if checks_runs else None, of_states)
+            return _Outcome(check_runs(kinds, client) if checks_runs else None, of_states)
     except (PosthornError, ValueError) as error:
         return _Outcome(DeployReport(failure=str(error)), None)
 
 
-def _check_files(kinds: list[object], runs: str | None, states: str | None, strict: bool) -> _Outcome:
+def _check_files(kinds: list[object], runs: str | None, states: str | None) -> _Outcome:
     note = None
     if runs is None and _has_workflow(kinds):
         note = "runs were not checked: add --runs"
     elif states is None and actors_among(kinds):
         note = "states were not checked: add --states"
     return _Outcome(
-        None if runs is None else check_runs(kinds, sys.stdin if runs == "-" else runs, strict=strict),
-        None if states is None else check_actors(kinds, sys.stdin.buffer if states == "-" else states, strict=strict),
+        None if runs is None else check_runs(kinds, sys.stdin if runs == "-" else runs),
+        None if states is None else check_actors(kinds, sys.stdin.buffer if states == "-" else states),
         note,
     )
 

@@ -11,7 +11,7 @@ from .checked_program import CHECK_VARIABLE, FAILED, PASSED
 
 SUMMARY = (
     "List the runs that a deploy of this code would stop, and the stored states that it would misread. "
-    "It is strict if the service is. No step and no handler runs."
+    "No step and no handler runs."
 )
 
 

@@ -121,7 +121,7 @@ class AsyncClient:
             await client.call(Stock.add, "lamp", count=5)
             await client.call("stock/lamp", "add", {"count": 5})
         """
-        target, message = self._requests.encode(resolve, first, second, args, kwargs)
+        target, message = resolve(first, second, args, kwargs)
         body = await self._requests.request(
             target.name, message, target.nature, takes_deadline=target.nature == "change"
         )
@@ -144,7 +144,7 @@ class AsyncClient:
     async def query(self, to: str, type: str, message: object = None, /) -> Any: ...
     async def query(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> Any:
         """Is like `call`, but only for a query. It reads an actor without a write, so a turn may use it."""
-        target, message = self._requests.encode(resolve_query, first, second, args, kwargs)
+        target, message = resolve_query(first, second, args, kwargs)
         return target.reply.decode(await self._requests.request(target.name, message, "query"), "reply")
 
     @overload
@@ -169,7 +169,7 @@ class AsyncClient:
             async for lines in client.watch(Chat.recent, "lobby", count=50):
                 show(lines)
         """
-        target, message = self._requests.encode(resolve_query, first, second, args, kwargs)
+        target, message = resolve_query(first, second, args, kwargs)
         return AsyncWatch(self._requests, target.name, message, lambda body: target.reply.decode(body, "reply"))
 
     @overload
@@ -205,7 +205,7 @@ class AsyncClient:
     async def send(self, to: str, type: str, message: object = None, /) -> None: ...
     async def send(self, first: Any, second: str, /, *args: Any, **kwargs: Any) -> None:
         """Is like `call`, but returns when the message is durable. A queue may get it twice after a reconnect."""
-        target, message = self._requests.encode(resolve, first, second, args, kwargs)
+        target, message = resolve(first, second, args, kwargs)
         await self._requests.send(target.name, message, target.nature)
 
     @overload
@@ -214,27 +214,23 @@ class AsyncClient:
     async def start(self, workflow: str, id: str, input: object = None, /) -> AsyncRun[Any]: ...
     async def start(self, workflow: Any, id: str, /, *args: Any, **kwargs: Any) -> AsyncRun[Any]:
         """Starts a run, and returns when that is durable. If the id has a run, `reuse` decides. It needs no worker."""
-        return await self._start(run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs))
+        return await self._start(run_target(workflow, id), input_of(workflow, args, kwargs))
 
     async def signal_with_start(
         self, workflow: Workflow[P, R], id: str, signal: Signal[T], value: T, /, *args: P.args, **kwargs: P.kwargs
     ) -> AsyncRun[R]:
         """Signals a run, and first starts it with the further arguments if there is none. Both happen, or neither."""
-        message = self._requests.encode(Signal.checked(signal).message, value)
-        return await self._start(
-            run_target(workflow, id), self._requests.encode(input_of, workflow, args, kwargs), message
-        )
+        message = Signal.checked(signal).message(value)
+        return await self._start(run_target(workflow, id), input_of(workflow, args, kwargs), message)
 
     async def update_with_start(
         self, workflow: Workflow[P, Any], id: str, update: Update[T, R], value: T, /, *args: P.args, **kwargs: P.kwargs
     ) -> R:
         """Is like `signal_with_start`, but returns the reply to an update. The run stays if its code refuses that."""
-        message = self._requests.encode(Update.checked(update).message, value)
+        message = Update.checked(update).message(value)
         if self._requests.options.get("delay") is not None:
             raise TypeError("the option 'delay' does not apply to update_with_start, which waits for the run's code")
-        body = await self._requests.start(
-            run_target(workflow, id).name, self._requests.encode(input_of, workflow, args, kwargs), message
-        )
+        body = await self._requests.start(run_target(workflow, id).name, input_of(workflow, args, kwargs), message)
         return update.decode_reply(body)
 
     @overload

@@ -8,7 +8,6 @@ from typing import Any
 
 from .._environment import REAL_ENVIRONMENT
 from .._hooks import Hook
-from .._strict import Strictness
 from .._wire.items import Item
 from .calls import Call, CallLimits, Calls, closed_error
 from .options import ClientSettings
@@ -19,7 +18,6 @@ class Channel(ABC):
 
     environment = REAL_ENVIRONMENT
     limits = CallLimits()
-    strictness: Strictness | None
     hooks: tuple[Hook, ...]
     timeout: float
     """The default timeout of a call."""
@@ -56,7 +54,6 @@ class LoopChannel(Channel):
     """Runs the connection on the event loop of its first call."""
 
     def __init__(self, settings: ClientSettings) -> None:
-        self.strictness = settings.strictness
         self.hooks = settings.hooks
         self.limits = settings.limits
         self.timeout = settings.timeout

@@ -97,7 +97,7 @@ class AsyncJobs:
         self, workflow: AnyWorkflow, where: RunFilter, signal: Signal[T], value: T, *, id: str | None = None
     ) -> Job:
         """Sends the same signal to each run."""
-        message = self._requests.encode(Signal.checked(signal).message, value)
+        message = Signal.checked(signal).message(value)
         fields = {"type": message.type, "body": parse_json(message.body)}
         return await self._create(workflow, where, id, action="signal", signal=fields)
 

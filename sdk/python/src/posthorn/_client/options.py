@@ -5,11 +5,10 @@ import math
 from collections.abc import Sequence
 from typing import Any, TypedDict, cast
 
-from .._arguments import check_integer, check_options, check_string
+from .._arguments import check_integer, check_options, check_strict, check_string
 from .._duration import Duration, delay_of, time_limit
 from .._environment import REAL_ENVIRONMENT
 from .._hooks import Hook, check_hooks
-from .._strict import own_strictness
 from .._wire.settings import ConnectionOptions
 from .._wire.socket_transport import SocketTransport
 from .._workflows.workflow import IdReuse, check_reuse
@@ -20,8 +19,7 @@ class ClientOptions(ConnectionOptions, total=False):
     """The options of a client, beside those of its connection. Here, `connect_timeout` is 10 s by default.
 
     Attributes:
-        strict: Refuses a message that would arrive changed. Otherwise, it gets a warning. Default: the setting of the
-            handler that is running, or else `POSTHORN_STRICT` is 1.
+        strict: `True` has no effect, and `False` is an error.
         timeout: The default timeout of a call. `None` sets no limit. Default: 60 s.
         deadline: The default deadline of each `call` that gets a turn of an actor. Default: none.
         open_calls_max: Further calls raise `OverloadedError`. Default: 100,000.
@@ -80,7 +78,7 @@ class ClientSettings:
     def __init__(self, options: ClientOptions) -> None:
         check_options(options, ClientOptions.__annotations__, "a client")
         rest: dict[str, Any] = {"connect_timeout": 10, **options}
-        self.strictness = own_strictness(rest.pop("strict", None))
+        check_strict(rest.pop("strict", None))
         self.hooks = check_hooks(rest.pop("hooks", ()))
         self.timeout = timeout_of(rest.pop("timeout", 60))
         self.deadline = timeout_of(rest.pop("deadline", None))

@@ -1,9 +1,9 @@
 """Builds the `call` items of a client, and turns the errors in their replies into exceptions."""
 
 import math
-from collections.abc import Callable, Container
+from collections.abc import Container
 from dataclasses import dataclass
-from typing import Any, TypeVar, Unpack
+from typing import Any, Unpack
 
 from .. import errors
 from .._codec import ANY
@@ -12,14 +12,11 @@ from .._hooks import Hooked, HookInfo
 from .._kind import Message
 from .._reasons import error_from
 from .._scope import current_scope
-from .._strict import strictness
 from .._wire.items import Item, body_at, without_none
 from .calls import Call, Nature
 from .channel import Channel
 from .options import CallOptions, check_call_options, timeout_of
 from .targets import start_message
-
-T = TypeVar("T")
 
 _ADVICE = {
     "turn": "inside a turn, a client can only query: use send, ask or publish of posthorn.turn()",
@@ -47,16 +44,6 @@ class Requests:
 
     def with_options(self, **options: Unpack[CallOptions]) -> "Requests":
         return Requests(self.channel, **(self.options | options))
-
-    def encode(self, function: Callable[..., T], /, *args: object) -> T:
-        """Calls a function that encodes a message, under the client's option `strict`."""
-        if self.channel.strictness is None:
-            return function(*args)
-        token = strictness.set(self.channel.strictness)
-        try:
-            return function(*args)
-        finally:
-            strictness.reset(token)
 
     async def request(self, to: str, message: Message, nature: Nature, *, takes_deadline: bool = False) -> bytes | None:
         """Returns the body of the actor's reply."""

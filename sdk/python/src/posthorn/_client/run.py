@@ -65,7 +65,7 @@ class AsyncRun(Generic[R]):
     async def signal(self, signal: Signal[T], value: T, /) -> None: ...
     async def signal(self, signal: Signal[Any], value: object = None, /) -> None:
         """Sends a signal, and returns when it is durable. The run keeps it until its code waits for it."""
-        await self._requests.send(self.name, self._requests.encode(Signal.checked(signal).message, value), "change")
+        await self._requests.send(self.name, Signal.checked(signal).message(value), "change")
 
     @overload
     async def update(self, update: Update[None, U], /) -> U: ...
@@ -73,9 +73,7 @@ class AsyncRun(Generic[R]):
     async def update(self, update: Update[T, U], value: T, /) -> U: ...
     async def update(self, update: Update[Any, U], value: object = None, /) -> U:
         """Sends an update, and returns the code's reply. Raises `RejectedError` if it is refused or the run ends."""
-        body = await self._requests.request(
-            self.name, self._requests.encode(Update.checked(update).message, value), "change"
-        )
+        body = await self._requests.request(self.name, Update.checked(update).message(value), "change")
         return update.decode_reply(body)
 
     @overload

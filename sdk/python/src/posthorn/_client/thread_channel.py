@@ -50,7 +50,6 @@ class _ConnectionThread(threading.Thread):
 
 class ThreadChannel(Channel):
     def __init__(self, settings: ClientSettings) -> None:
-        self.strictness = settings.strictness
         self.hooks = settings.hooks
         self.limits = settings.limits
         self.timeout = settings.timeout

@@ -2,9 +2,11 @@
 
 from .codec import ANY, BY_NAME, Codec, codec_of
 from .hints import JsonName
+from .losses import is_past, refuse
 from .parts import unshared
 from .signature import Signature, result_codec
 from .text import dump_json, parse_json
+from .trailer import without_trailer
 from .unset_fields import keep_unset
 
 __all__ = [
@@ -15,8 +17,11 @@ __all__ = [
     "Signature",
     "codec_of",
     "dump_json",
+    "is_past",
     "keep_unset",
     "parse_json",
+    "refuse",
     "result_codec",
     "unshared",
+    "without_trailer",
 ]

@@ -5,11 +5,10 @@ from types import NoneType
 from typing import Any, Generic, Literal, TypeVar, cast
 
 from .._source_lines import line_in_task, line_of_function, with_line
-from .._strict import current_strictness
 from ..errors import DecodeError, EncodeError
 from .compiler import UNTYPED, Compiler
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .losses import Loss, tolerating
+from .losses import Loss, refuse, tolerating
 from .text import dump_json, json_text, literals, parse_json, parse_with_literals
 from .unset_fields import Unset, unset_form
 
@@ -116,7 +115,7 @@ class Codec(Generic[T]):
 
     def _refuse(self, what: str, problem: str, source: object) -> None:
         line = line_in_task() or line_of_function(source or self._source)
-        current_strictness().refuse(with_line(f"the {what} would change: {problem}", line), EncodeError)
+        refuse(with_line(f"the {what} would change: {problem}", line), EncodeError)
 
 
 class _Unchecked(Codec[Any]):
@@ -132,7 +131,7 @@ class _Unchecked(Codec[Any]):
 ANY: Codec[Any] = _Unchecked(UNTYPED)
 """Encodes values for a reader that has hints of its own, so it cannot tell how they will come back."""
 
-BY_NAME: Codec[Any] = _Unchecked(UNTYPED, Unset.OMITTED_BY_NAME)
+BY_NAME: Codec[Any] = _Unchecked(UNTYPED, Unset.OMITTED_IF_NONE)
 """The same for messages to a receiver that is given by its name."""
 
 

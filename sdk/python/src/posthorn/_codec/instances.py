@@ -6,10 +6,9 @@ from functools import cached_property, partial
 from typing import Any
 
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .hints import ignored_field_text
-from .losses import Loss, check_attributes, is_checking, lose, tolerating
+from .losses import Loss, check_attributes, is_checking, lose, refuse, tolerating
 from .parts import is_mutable, unshared
 from .records import Record, without
 
@@ -55,12 +54,12 @@ class Instance(Record):
     def schema(self, writer: SchemaWriter) -> Schema:
         """A worker writes its schemas when it starts, so this finds the mistake before any message."""
         if self._mistake:
-            current_strictness().refuse(self._mistake, TypeError)
+            refuse(self._mistake, TypeError)
         return super().schema(writer)
 
     def decode(self, data: Any) -> Any:
         if self._mistake:
-            current_strictness().refuse(self._mistake, TypeError)
+            refuse(self._mistake, TypeError)
         values = self._decode_fields(data)
         has_unknown = self._rest is not None and len(data) > len(values)
         late = [(name, values.pop(name)) for name in self._late if name in values] if self._late else ()

@@ -10,6 +10,14 @@ T = TypeVar("T")
 
 _is_tolerant: ContextVar[bool] = ContextVar("posthorn.is_tolerant", default=False)
 
+is_past: ContextVar[Callable[[], bool]] = ContextVar("posthorn.is_past", default=bool)
+"""Tells whether workflow code is replaying a recorded event. The code then gets what it got before."""
+
+
+def refuse(text: str, error: type[Exception]) -> None:
+    if not is_past.get()():
+        raise error(text) from None
+
 
 class Loss(Mismatch):
     """Its path has no keys or indexes, so that one mistake has one text, without the user's data."""

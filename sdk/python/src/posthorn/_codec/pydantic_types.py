@@ -9,10 +9,9 @@ from types import UnionType
 from typing import Any, Union, get_args, get_origin
 
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .hints import JsonName, field_hint, json_name
-from .losses import is_checking, tolerating
+from .losses import is_checking, refuse, tolerating
 from .parts import all_parts, is_model, parts_of
 from .pydantic_comparison import Comparison
 from .pydantic_ignored import ignored_by_pydantic
@@ -55,7 +54,7 @@ class PydanticType(Converter):
     def encode(self, value: Any) -> Any:
         data = self._readable_form(value)
         if self._misnamed and is_checking():
-            current_strictness().refuse(self._misnamed, TypeError)
+            refuse(self._misnamed, TypeError)
         if self._has_datetimes:
             for part in all_parts(value):
                 if isinstance(part, datetime):
@@ -66,7 +65,7 @@ class PydanticType(Converter):
 
     def decode(self, data: Any) -> Any:
         if self._misnamed:
-            current_strictness().refuse(self._misnamed, TypeError)
+            refuse(self._misnamed, TypeError)
         if self._is_stored and isinstance(data, dict) and MARK in data:
             value = self._validate({key: part for key, part in data.items() if key != MARK})
             mark_unset(value, data[MARK])

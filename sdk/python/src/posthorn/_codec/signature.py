@@ -8,12 +8,12 @@ from functools import cached_property, partial
 from typing import Any, Literal, get_args, get_origin
 
 from .._source_lines import line_of_function, with_line
-from .._strict import current_strictness
 from ..errors import DecodeError
 from .codec import Codec, codec_of, compiled_codec
 from .compiler import UNTYPED, Compiler
 from .hints import ignored_field_text, names_in, resolve
-from .parts import is_equal, is_mutable, unshared
+from .losses import refuse
+from .parts import is_mutable, unshared
 from .records import Record
 from .unset_fields import Unset
 
@@ -65,7 +65,7 @@ class Signature:
         """Returns the handler's entry in a manifest."""
         for one in self.parameters:
             if text := ignored_field_text(f"the parameter '{one.name}' of {self._name}()", one.default):
-                current_strictness().refuse(with_line(text, line_of_function(self._function)), TypeError)
+                refuse(with_line(text, line_of_function(self._function)), TypeError)
         schemas = {"schema": self.input.schema(), "reply": self.result.schema()}
         return {name: schema for name, schema in schemas.items() if schema is not None}
 
@@ -114,16 +114,7 @@ class Signature:
             return not converter.accepts({}) and not converter.accepts(None)
         if body and (default is None or isinstance(default, Mapping)):
             return False
-        try:
-            if is_equal(self.input.decode(body, "message"), default):
-                return False
-        except DecodeError:
-            return True
-        strictness = current_strictness()
-        if not strictness.is_strict:
-            text = f"{self._name}() got no message, and its default applies only in a strict service: send a value"
-            strictness.warn(with_line(text, line_of_function(self._function)))
-        return strictness.is_strict
+        return True
 
     def _decode_json(self, body: bytes | None, what: str, content_type: str | None) -> Any:
         if content_type and not _JSON_TYPE.match(content_type):

@@ -6,10 +6,9 @@ from decimal import Decimal
 from itertools import takewhile
 from typing import Any
 
-from .._strict import current_strictness
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .instances import Instance
-from .losses import Loss, is_checking, lose
+from .losses import Loss, is_checking, lose, refuse
 from .parts import is_same
 from .records import Record
 
@@ -71,7 +70,7 @@ class OneOf(Converter):
                         f"the field '{wrong[0]}' is invalid for {other.expected}, and {member.expected} of the same "
                         "union would drop it: correct the value, or give each member a Literal field"
                     )
-                    current_strictness().refuse(text, Mismatch)
+                    refuse(text, Mismatch)
         return value
 
     def ignored(self, data: Any) -> Iterable[str]:

@@ -5,7 +5,6 @@ from contextvars import ContextVar
 from enum import Enum, auto
 from typing import Any, Literal, TypeAlias, get_origin
 
-from .._strict import current_strictness
 from .parts import is_model, parts_of
 
 Tree: TypeAlias = dict[Any, Any]
@@ -23,10 +22,8 @@ class Unset(Enum):
     """Those with constant defaults are left out."""
     OMITTED_IF_NONE = auto()
     """Those with the default `None` are left out, since the reader may have other defaults."""
-    OMITTED_BY_NAME = auto()
-    """The same under `strict`. Otherwise they are written."""
     MARKED = auto()
-    """They are written, so that a later change of a default does not change them. Under `strict`, `MARK` lists them."""
+    """They are written, so that a later change of a default does not change them. `MARK` lists them."""
 
 
 unset_form: ContextVar[Unset] = ContextVar("posthorn.unset_form", default=Unset.WRITTEN)
@@ -36,14 +33,13 @@ def fields_to_omit(value: object) -> Tree:
     form = unset_form.get()
     if form is Unset.OMITTED:
         return _tree(value, _has_constant_default)
-    if form is Unset.OMITTED_IF_NONE or (form is Unset.OMITTED_BY_NAME and current_strictness().is_strict):
+    if form is Unset.OMITTED_IF_NONE:
         return _tree(value, lambda field, part: part is None and field.default is None)
     return {}
 
 
 def fields_to_mark(value: object) -> Tree:
-    is_marked = unset_form.get() is Unset.MARKED and current_strictness().is_strict
-    return _all_unset(value) if is_marked else {}
+    return _all_unset(value) if unset_form.get() is Unset.MARKED else {}
 
 
 def keep_unset(value: object, like: object) -> None:

@@ -4,7 +4,6 @@ import asyncio
 import decimal
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import partial
 from typing import Any, TypeVar, cast
 
 from .._codec import dump_json
@@ -12,7 +11,6 @@ from .._environment import REAL_ENVIRONMENT, Environment
 from .._hooks import workflow_hooks
 from .._kind import Kind
 from .._source_lines import describe_error
-from .._strict import Strictness, WarningLog, strictness
 from .._wire.items import FEATURES, Item
 from .._wire.transport import Transport
 from ..errors import ClosedError, PosthornError
@@ -21,10 +19,13 @@ from .hang_policy import HangPolicy
 from .kept_results import KeptResults
 from .options import WorkerOptions, WorkerSettings
 from .service import Service
-from .task import Task, logger
+from .task import Problem, Task, logger
 from .threads import Threads
 
 T = TypeVar("T")
+
+_WARNINGS_MAX = 256
+_WARNING_SIZE_MAX = 2000
 
 
 class Dispatcher:
@@ -40,9 +41,8 @@ class Dispatcher:
     ) -> None:
         self.settings = WorkerSettings(options)
         self._threads: Threads | None = None
-        self._warnings = WarningLog(logger)
-        self.service = Service(service, definitions, self.settings, self._strictness_of)
-        self._strictness = {name: self._strictness_of(name) for name in self.service.kinds}
+        self._warnings: dict[tuple[str, str], Problem] = {}
+        self.service = Service(service, definitions, self.settings)
         self.transport = transport
         self.environment = environment
         self.hang_policy = HangPolicy(self.settings.exit_on_hang)
@@ -97,10 +97,12 @@ class Dispatcher:
         while self._shared:
             self._shared.popitem()[1].close()
 
-    def warn(self, kind: str, text: str) -> None:
-        """Any thread may call this."""
-        if self._warnings.add(kind, text) and self._threads is not None:
-            self._threads.post(self._send_warnings)
+    def warn(self, kind: str, text: str, problem: Problem) -> None:
+        if (warning := (kind, text[:_WARNING_SIZE_MAX])) in self._warnings or len(self._warnings) == _WARNINGS_MAX:
+            return
+        self._warnings[warning] = problem
+        logger.warning("%s: %s", *warning)
+        self._send_warning(*warning, problem)
 
     def abandon(self, reason: str) -> None:
         """Aborts all tasks. They send nothing any more."""
@@ -134,18 +136,16 @@ class Dispatcher:
     def _on_welcome(self, welcome: Item) -> None:
         assert self._threads is not None
         self._session = _Session(self, self._threads, welcome["bodyMax"])
-        self._send_warnings()
+        for (kind, text), problem in self._warnings.items():
+            self._send_warning(kind, text, problem)
         self.hang_policy.silence = self._session.silence
         self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
         logger.info("serving '%s', release %s", self.service.name, self.service.release)
         self._answered.set()
 
-    def _strictness_of(self, kind: str) -> Strictness:
-        return Strictness(self.settings.strict, partial(self.warn, kind))
-
-    def _send_warnings(self) -> None:
+    def _send_warning(self, kind: str, text: str, problem: Problem) -> None:
         if self._session is not None:
-            self._session.send_warnings(self._warnings.all())
+            self._session.send({"t": "warning", "kind": kind, "text": text, "problem": problem})
 
     def _begin(self, task: Task) -> None:
         kind = self.service.kinds.get(task.item["actor"].partition("/")[0])
@@ -157,7 +157,6 @@ class Dispatcher:
         try:
             if kind is None:
                 raise LookupError(f"this worker does not serve the kind of '{task.item['actor']}'")
-            strictness.set(self._strictness[kind.name])
             if self.settings.hooks:
                 workflow_hooks.set(self.settings.hooks)
             if "lost" in task.item and (result := await self._result_of_lost_attempt(task)):
@@ -213,12 +212,12 @@ class _Session:
         self.body_max = body_max
         self.environment = worker.environment
         self.hang_policy = worker.hang_policy
+        self.release = worker.service.release_hash
         self.settings = worker.settings
         self.silence = worker.transport.silence
         self.threads = threads
         self.tasks: dict[str, Task] = {}
         self._worker = worker
-        self._warning_count = 0
         self._is_open = True
         self._emptied = asyncio.Event()
 
@@ -233,14 +232,8 @@ class _Session:
         if self._is_open:
             self._worker.transport.send(item)
 
-    def warn(self, kind: str, text: str) -> None:
-        self._worker.warn(kind, text)
-
-    def send_warnings(self, warnings: list[tuple[str, str]]) -> None:
-        """Sends those that this connection has not carried yet."""
-        for kind, text in warnings[self._warning_count :]:
-            self.send({"t": "warning", "kind": kind, "text": text})
-        self._warning_count = len(warnings)
+    def warn(self, kind: str, text: str, problem: Problem) -> None:
+        self.threads.post(self._worker.warn, kind, text, problem)
 
     def keep(self, task: Task, result: Item) -> None:
         results = self._worker.sent_results if self._is_open else self._worker.lost_results

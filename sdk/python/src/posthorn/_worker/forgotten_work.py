@@ -11,7 +11,6 @@ from typing import Any
 
 from .._scope import running
 from .._source_lines import ASYNCIO_FOLDER, is_library_file, is_user_file, line_of_function, with_line
-from .._strict import current_strictness
 
 
 class ForgottenWork:
@@ -34,10 +33,10 @@ class ForgottenWork:
         """Call it when the function has returned. Raises `RuntimeError` in a strict service, and warns in any other."""
         self._is_open = False
         if self._coroutine:
-            current_strictness().refuse(self._coroutine)
+            raise RuntimeError(self._coroutine)
         for task, line in list(self._tasks.items()) if self._tasks else ():
             if mistake := _mistake_of(task):
-                current_strictness().refuse(with_line(mistake, line))
+                raise RuntimeError(with_line(mistake, line))
 
     def add_coroutine(self, coroutine: Any, dropper: FrameType | None) -> None:
         if self._is_open and self._coroutine is None:

@@ -4,10 +4,9 @@ import os
 from collections.abc import Sequence
 from typing import TypedDict
 
-from .._arguments import check_integer, check_options, check_string, check_switch
+from .._arguments import check_integer, check_options, check_strict, check_string, check_switch
 from .._duration import Duration, seconds
 from .._hooks import Hook, check_hooks
-from .._strict import is_strict
 
 _CREDIT_TASKS = 128
 _CREDIT_BYTES = 32 << 20
@@ -17,8 +16,7 @@ class WorkerOptions(TypedDict, total=False):
     """The options of a worker.
 
     Attributes:
-        strict: Refuses code that would give a wrong result without an error. Otherwise, such code gets a warning.
-            Default: `POSTHORN_STRICT` is 1.
+        strict: `True` has no effect, and `False` is an error.
         release: The name of this version of the code. Default: `POSTHORN_RELEASE`, or a hash of the program's files.
         shards: The number of shards in a cluster.
         replicas: The number of nodes that store each shard.
@@ -68,7 +66,8 @@ class WorkerSettings:
         self.drain_seconds = seconds(options.get("drain_timeout", 25))
         self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
         self.hooks = check_hooks(options.get("hooks", ()))
-        self.strict = is_strict(options.get("strict"))
+        check_strict(options.get("strict"))
+        self.strict = True
 
 
 def _token_issuers(users: Sequence[str] | None) -> list[str] | None:

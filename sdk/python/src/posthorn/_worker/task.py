@@ -6,7 +6,7 @@ import itertools
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Protocol, TypeVar
+from typing import Any, Literal, Protocol, TypeAlias, TypeVar
 
 from .._environment import Environment
 from .._hooks import Hooked, HookInfo
@@ -18,6 +18,7 @@ from .options import WorkerSettings
 from .threads import Threads
 
 T = TypeVar("T")
+Problem: TypeAlias = Literal["unread_signal", "stalled_run"]
 
 REASON_SIZE_MAX = 4000
 # The node allows 256 unanswered reads, and buffers their values.
@@ -33,6 +34,8 @@ class TaskHost(Protocol):
     body_max: int
     environment: Environment
     hang_policy: HangPolicy
+    release: int
+    """A hash of the name of the release, from 1 to 2^32-1."""
     settings: WorkerSettings
     silence: Silence
     threads: Threads
@@ -43,8 +46,8 @@ class TaskHost(Protocol):
     def send(self, item: Item) -> None:
         """Does nothing after the connection has ended."""
 
-    def warn(self, kind: str, text: str) -> None:
-        """Logs a warning about the code of a kind, and reports it to the node, once. Any thread may call it."""
+    def warn(self, kind: str, text: str, problem: Problem) -> None:
+        """Logs a warning about a kind, and reports it to the node as a problem, once. Any thread may call it."""
 
     def keep(self, task: "Task", result: Item) -> None:
         """Keeps the result of an attempt for a later task that lists this one as lost."""

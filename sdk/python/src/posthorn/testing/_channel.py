@@ -5,11 +5,11 @@ from concurrent.futures import Future
 from contextlib import suppress
 from typing import Self
 
+from .._arguments import check_strict
 from .._client.calls import Call, Calls
 from .._client.channel import Channel
 from .._client.options import timeout_of
 from .._hooks import check_hooks
-from .._strict import own_strictness
 from .._wire.items import Item
 from ..errors import CallTimeoutError, ClosedError
 from ._network import Network
@@ -21,7 +21,7 @@ from ._workers import Workers
 
 class SimulatedChannel(Channel):
     def __init__(self, options: TestOptions) -> None:
-        self.strictness = own_strictness(options.get("strict"))
+        check_strict(options.get("strict"))
         self.hooks = check_hooks(options.get("hooks", ()))
         self.timeout = timeout_of(options.get("timeout", 60))
         self.network = Network(options)
