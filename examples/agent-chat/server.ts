@@ -13,7 +13,7 @@ const room = 'lobby';
 const url = (process.env.TOKENS_URL ?? 'ws://127.0.0.1:8081').split(',');
 const expiresAfter = Number(process.env.TOKEN_MS ?? 600_000);
 const sdk = new URL('..', import.meta.resolve('posthorn/browser'));
-const client = await connect({ strict: true });
+const client = await connect();
 
 async function respond(request: IncomingMessage): Promise<[status: number, type: string, body: string | Buffer]> {
   const user = users.find(one => request.headers.authorization === `Basic ${btoa(`${one.name}:${one.password}`)}`);

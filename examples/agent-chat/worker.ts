@@ -1,4 +1,4 @@
 import { serve } from 'posthorn';
 import { answer, chat } from './chat.js';
 
-await serve('agent-chat', [chat, answer], { strict: true });
+await serve('agent-chat', [chat, answer]);

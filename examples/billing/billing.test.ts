@@ -7,7 +7,7 @@ import { cards } from './cards.js';
 
 /** Virtual time begins with the year 2030. Each charge takes ten seconds of it. */
 async function billing(t: TestContext, timeZones: Record<string, string>) {
-  const node = await testNode(kinds, { strict: true });
+  const node = await testNode(kinds);
   t.after(() => node.close());
   const charges: string[] = [];
   const declined = new Set<string>();

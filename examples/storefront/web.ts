@@ -7,7 +7,7 @@ const stock = remote<Actor<{ Add(m: { count: number }): undefined }, { Left(): {
 const order = remote<Workflow<{ sku: string; count: number }, { sku: string; count: number; payment: string }>>('order');
 const paid = signal<{ reference: string }>('paid');
 
-const client = await connect({ strict: true });
+const client = await connect();
 
 const routes: Partial<Record<string, (id: string, query: URLSearchParams) => Promise<unknown>>> = {
   'GET stock': sku => client.query(stock, sku).Left(),

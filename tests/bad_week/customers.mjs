@@ -51,4 +51,4 @@ const till = actor('till', {
   queries: { read: state => state },
 });
 
-await serve('customers', [customer, till], { shards: 3, ...(isFirst ? {} : { strict: true }) });
+await serve('customers', [customer, till], { shards: 3 });

@@ -52,7 +52,7 @@ import { answer, text } from './answer.ts';
 import { room } from './room.ts';
 import { tokenFor } from './token.ts';
 
-if (process.argv[2]) await serve('chat', [room, answer], { strict: true });
+if (process.argv[2]) await serve('chat', [room, answer]);
 else {
   const server = await connect();
   const client = await connect({ token: await tokenFor(server, 'anna') });
