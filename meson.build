@@ -56,6 +56,9 @@ endif
 if cpp.get_id() == 'gcc'
   # CI enforces only the warnings of clang 14, so those of gcc must not stop a user's build.
   add_project_arguments('-Wno-error', language: 'cpp')
+  if cpp.version().version_compare('< 13') and get_option('tests') and not meson.is_subproject()
+    error('g++ 12 miscompiles the workflows of the tests and examples. Set CXX=clang++, or pass -Dtests=false.')
+  endif
 endif
 root_inc = include_directories('.')
 # For what includes base/version.hpp.

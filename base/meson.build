@@ -20,7 +20,7 @@ endif
 base = static_library('base',
   'allocator.cpp', 'answer_field.cpp', 'crash_report.cpp', 'error_info.cpp', 'exception_text.cpp', 'hook.cpp',
   'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'downtime.cpp', 'json.cpp', 'json_members.cpp', 'json_numbers.cpp', 'json_arena.cpp', 'json_parse.cpp', 'json_text.cpp',
-  'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
+  'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'program_hash.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
   'password_text.cpp', 'pem_file.cpp', 'secret_file.cpp', 'typed_text.cpp', 'url.cpp', 'utf8.cpp',
   'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret.cpp', 'secret_key.cpp', 'wrapped_key.cpp',
   include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep, capnp_dep, backtrace_dep],

@@ -33,7 +33,6 @@ private:
 
   struct connection_state {
     bool is_debugged = false;
-    std::size_t sent_warning_count = 0;
     clock::time_point checked_at = clock::now();
     std::optional<clock::time_point> drain_ends_at{};
   };
@@ -49,7 +48,6 @@ private:
       if (auto passed = send_and_receive(node, tasks.queued != 0); !passed) return passed;
       if (node.polled_at() - state_.checked_at >= check_interval) run_checks(node);
     }
-    report_warnings(node);
     node.add_output(/*returns_soon=*/false);
     // The close may block, and the node relies on the abort.
     threads_.abort_all();
@@ -64,18 +62,7 @@ private:
       for (const auto& run : threads_.stop_hung_runs(now))
         warn("the code of " + in_quotes(one_line(run)) + " does not yield; the run is stopped");
     }
-    report_warnings(node);
     exit_if_stuck();
-  }
-
-  void report_warnings(node_connection& node) {
-    if (program_.warnings == nullptr) return;
-    for (const auto& one : program_.warnings->take_after(logged_warning_count_)) {
-      warn("the code of " + in_quotes(fields{one}.text("kind")) +
-           " may give a wrong result: " + std::string{fields{one}.text("text")});
-    }
-    if (!node.is_welcomed()) return;
-    for (const auto& one : program_.warnings->take_after(state_.sent_warning_count)) node.outbox->add(one);
   }
 
   [[nodiscard]] item hello(boost::json::object head) const {
@@ -155,7 +142,6 @@ private:
   const worker_program& program_;
   worker_threads threads_;
   connection_state state_;
-  std::size_t logged_warning_count_ = 0;
 };
 
 }  // namespace

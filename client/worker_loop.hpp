@@ -7,7 +7,6 @@
 
 #include "client/worker_settings.hpp"
 #include "client/worker_threads.hpp"
-#include "durable/workers/worker_side/code_warnings.hpp"
 
 namespace posthorn::workers {
 
@@ -16,7 +15,6 @@ struct worker_program {
   std::string manifest;
   worker_threads::rules handlers;
   std::function<bool()> must_stop;
-  const code_warnings* warnings = nullptr;
 };
 
 // No handler runs after it has returned. It ends the process if a handler cannot be stopped.

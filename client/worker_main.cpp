@@ -2,6 +2,7 @@
 
 #include "base/exception_text.hpp"
 #include "base/processors.hpp"
+#include "base/program_hash.hpp"
 #include "base/readable_text.hpp"
 #include "client/worker_login.hpp"
 #include "client/worker_loop.hpp"
@@ -12,7 +13,6 @@
 
 #include <atomic>
 #include <csignal>
-#include <fstream>
 #include <future>
 
 namespace posthorn::workers {
@@ -49,14 +49,9 @@ private:
 
 // The manifest counts too, because a program may take the options of its kinds from its arguments.
 result<std::string> hash_of_program(const std::string& manifest) {
-  constexpr std::streamsize block_size = 1 << 16;
-  const std::hash<std::string_view> hash;
-  auto sum = hash(manifest);
-  std::string block(block_size, '\0');
-  std::ifstream program{"/proc/self/exe", std::ios::binary};
-  while (program.read(block.data(), block_size).gcount() != 0) sum = sum * 31 + hash(block);
-  if (!program.eof()) return refused("cannot read this program's file to name its release: set the release");
-  return type_text(sum).substr(6);
+  const auto program = hash_of_file("/proc/self/exe");
+  if (!program) return refused("cannot read this program's file to name its release: set the release");
+  return type_text(*program + std::hash<std::string_view>{}(manifest)).substr(6);
 }
 
 result<service_manifest> describe_release(const std::vector<std::shared_ptr<const actor_kind>>& kinds,
@@ -78,14 +73,13 @@ result<void> serve_kinds(const worker_settings& settings,
   if (settings.handles_signals) signals.emplace();
   const auto manifest = describe_release(kinds, release_name_of(settings));
   if (!manifest) return manifest.error();
-  task_runner runner{kinds, settings.cached_runs_max};
+  task_runner runner{kinds, settings.cached_runs_max, manifest->release};
   worker_program program{
       .title = "the release " + in_quotes(manifest->release) + " of " + in_quotes(manifest->service),
       .manifest = manifest_text(*manifest),
       .handlers = {.run = [&runner](worker_task& task) { runner.run(task); },
                    .width = settings.threads != 0 ? settings.threads : processors_at_hand()},
-      .must_stop = [&] { return settings.stop.stop_requested() || (signals && stop_signals::has_arrived); },
-      .warnings = &runner.warnings()};
+      .must_stop = [&] { return settings.stop.stop_requested() || (signals && stop_signals::has_arrived); }};
   for (const auto& kind : kinds) {
     if (kind->may_wait || kind->is_activity()) program.handlers.blocking_kinds.insert(kind->name);
   }

@@ -118,6 +118,7 @@ struct Entry {
   isUnfinished @24 :Bool;  # The code has not run from this entry to its next wait.
   isHandled @25 :Bool;     # The step has failed only because its reply is missing or unusable.
   isException @26 :Bool;   # The error reply to the step quotes an exception.
+  release @27 :UInt32;     # A hash of the release whose code has made the digest. 0: unknown.
 }
 
 struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.

@@ -20,6 +20,9 @@ struct additions {
   bool is_for_service = false;
 };
 
+// The failure of `strict(false)`.
+[[nodiscard]] inline error not_strict() { return refused("every service is strict: remove the option"); }
+
 // Each type that can be added has an overload of `add_to` in this namespace.
 template <class Part>
 concept addable = requires(additions& to, const Part& part) {

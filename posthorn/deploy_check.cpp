@@ -236,8 +236,7 @@ private:
     const auto workflow = workflows_.find(kind);
     if (workflow == workflows_.end())
       return report_.unchecked.push_back({name, "the code has no workflow " + in_quotes(kind)});
-    const auto verdict =
-        workflows::check_replay(*workflow->second->workflow, std::move(run), workflow->second->is_strict);
+    const auto verdict = workflows::check_replay(*workflow->second->workflow, std::move(run));
     if (!verdict) return report_.unchecked.push_back({name, verdict.error().text});
     for (const auto& text : verdict->warnings) report_.warnings.push_back({name, text});
     if (is_open) {

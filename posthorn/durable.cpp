@@ -2,7 +2,6 @@
 
 #include "access/service_manifest.hpp"
 #include "durable/encoding/message_tree.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/typed_kind.hpp"
 
@@ -13,8 +12,6 @@ namespace posthorn::detail {
 std::shared_ptr<actor_kind> make_kind(std::string name, capnp::StructSchema state) {
   auto kind = std::make_shared<actor_kind>();
   kind->name = std::move(name);
-  const auto is_strict = is_strict_by_default();
-  kind->is_strict = is_strict && *is_strict;
   set_state_schema(*kind, state);
   return kind;
 }

@@ -9,7 +9,6 @@
 
 #include "base/time_span.hpp"
 #include "durable/encoding/flat_records.hpp"
-#include "durable/workflows/gcc12_note.hpp"
 #include "durable/workflows/waits.hpp"
 #include "posthorn/local_step.hpp"
 #include "posthorn/retry_policy.hpp"
@@ -90,6 +89,15 @@ concept workflow_awaitable = requires(const T& awaited) {
   std::shared_ptr<workflows::wait>{awaited.raw()};
   awaited.result();
 };
+
+// g++ 12 destroys some temporaries of a statement with `co_await` twice, or without having made them.
+template <class>
+inline constexpr bool is_compiled_correctly =
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
+    false;
+#else
+    true;
+#endif
 
 class promise_base {
 public:
@@ -239,6 +247,9 @@ class [[nodiscard]] flow {
 public:
   // For the compiler.
   class promise_type : public detail::promise_result<T> {
+    static_assert(detail::is_compiled_correctly<T>,
+                  "g++ 12 miscompiles workflows: use clang++, or g++ 13 or later");
+
   public:
     // The same.
     flow get_return_object(workflows::source_line line = workflows::source_line::here()) {

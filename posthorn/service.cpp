@@ -22,7 +22,6 @@ result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
     kind->shards.key = given->shards.key;
     kind->release = release_;
     kind->token_issuers = token_issuers_;
-    kind->is_strict = is_strict_.value_or(given->is_strict);
     if (!hooks->empty()) add_hooks(*kind, hooks);
     if (auto checked = check_shard_rule(kind->name, kind->shards); !checked) return checked.error();
     out.push_back(std::move(kind));

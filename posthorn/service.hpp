@@ -50,10 +50,9 @@ public:
     release_ = number;
     return std::move(*this);
   }
-  // A strict service stops a run whose code may give a wrong result. Any other logs a warning. See docs/services/strict.md.
-  // Default: true if POSTHORN_STRICT is 1.
+  // Does nothing, because every service is strict. `false` is an error.
   service&& strict(bool is_strict = true) {
-    is_strict_ = is_strict;
+    if (!is_strict) parts_.failure = detail::not_strict();
     return std::move(*this);
   }
   // The only users whose call tokens may call this service. Default: the users with configure and read on "KIND/".
@@ -79,7 +78,6 @@ public:
 private:
   shard_rule rule_{.count = 12};
   std::uint32_t release_ = 0;
-  std::optional<bool> is_strict_;
   token_issuer_list token_issuers_;
   std::vector<posthorn::hook> hooks_;
   detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};

@@ -37,7 +37,7 @@ struct parsed_value {
 }  // namespace detail
 
 // The result of a step, or the reason why there is none. Reading a missing result throws `workflow_failure`, which
-// fails the run. A failed call, ask or child whose result the code never tests or reads is a mistake: docs/services/strict.md.
+// fails the run. A failed call, ask or child whose result the code never tests or reads stops the run.
 template <class Message>
 class step_result {
 public:

@@ -445,7 +445,7 @@ public:
   // Ends the actor with this turn: its state, reminders, timers, events, maps, index values, earlier replies and
   // dead letters are erased. The messages of this turn are still sent.
   // Waiting and later messages go to a fresh actor of the same name.
-  // A strict service refuses a write that follows it in this turn.
+  // A write that follows it fails the turn.
   void forget() {
     finish();
     raw_.forget();

@@ -2,7 +2,6 @@
 
 #include "base/readable_text.hpp"
 #include "durable/encoding/message_tree.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/workflow_handlers.hpp"
 
@@ -124,9 +123,7 @@ void add_to(additions& to, const workflow_parts& parts) {
       workflows::workflow_definition{parts.input.getProto().getId(), parts.code, parts.retention, nullptr,
                                      parts.reuse, parts.revisions});
   auto kind = make_kind(parts.name, workflows::run_schema());
-  const auto is_strict = is_strict_by_default();
-  if (!is_strict) to.failure = is_strict.error();
-  kind->is_strict = parts.is_strict.value_or(is_strict && *is_strict);
+  if (!parts.is_strict) to.failure = not_strict();
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
   kind->outputs = parts.outputs;

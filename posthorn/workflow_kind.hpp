@@ -37,7 +37,7 @@ struct workflow_parts {
   std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> updates{};
   id_reuse reuse = id_reuse::join;
   workflows::revision_map revisions{};
-  std::optional<bool> is_strict{};
+  bool is_strict = true;
   unsigned steps_at_once = 32;
   output_rules outputs{};
   std::vector<capnp::StructSchema> listed{};  // the signals and updates of its handle
@@ -138,7 +138,7 @@ public:
     parts_.revisions[std::move(name)] = number;
     return std::move(*this);
   }
-  // As `service::strict`, which overrides it.
+  // Does nothing, because every service is strict. `false` is an error.
   workflow_kind&& strict(bool is_strict = true) {
     parts_.is_strict = is_strict;
     return std::move(*this);

@@ -59,7 +59,8 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::stalled: return "stalled";
     case problem_kind::link_relayed: return "link_relayed";
     case problem_kind::unreplicated: return "unreplicated";
-    case problem_kind::unsafe_code: return "unsafe_code";
+    case problem_kind::unread_signal: return "unread_signal";
+    case problem_kind::stalled_run: return "stalled_run";
     case problem_kind::index_incomplete: return "index_incomplete";
     case problem_kind::partition: return "partition";
     case problem_kind::topic_setting: return "topic_setting";
@@ -162,7 +163,9 @@ std::string remedy_of(const problem& which) {
       return "deploy a working release, or choose one with `posthorn services use`";
     case problem_kind::schedule_failing:
       return "start the program of its target, or correct, pause or delete it with `posthorn schedules`";
-    case problem_kind::unsafe_code: return "correct that code, deploy it, and make the service strict";
+    case problem_kind::unread_signal:
+      return "correct the sender, or deploy code that reads the message, and send it again";
+    case problem_kind::stalled_run: return "move that wait into a step, and deploy the code";
     case problem_kind::index_incomplete:
       return "deploy code that accepts these states, or correct them with `posthorn actors edit`";
     case problem_kind::worker_stuck:

@@ -66,7 +66,8 @@ enum class problem_kind : std::uint8_t {
   reply_lost,            // a run waits for a reply that a promotion, restore or recovery may have lost
   link_relayed,          // this node reaches a member only through a third one
   unreplicated,          // durable queues of this node still wait for their copies
-  unsafe_code,           // the code of a service that is not strict may give a wrong result
+  unread_signal,         // a run has skipped a signal, or a field of a signal or an update
+  stalled_run,           // the code of a run has awaited something that is not a step
   index_incomplete,      // the code of some actors failed while an index or list was built
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
@@ -112,7 +113,8 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::reply_lost,
                                               problem_kind::link_relayed,
                                               problem_kind::unreplicated,
-                                              problem_kind::unsafe_code,
+                                              problem_kind::unread_signal,
+                                              problem_kind::stalled_run,
                                               problem_kind::index_incomplete};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;

@@ -64,7 +64,7 @@ std::string first_steps(const std::string& language) {
   }
   std::string steps = "  @MESON_SETUP@ && ninja -C build all test\n  ./build/@NAME@\n\n";
   if (!has_clang())
-    steps += "If your compiler is g++ 12, install clang++: g++ 12 miscompiles some workflows.\n";
+    steps += "If your compiler is g++ 12, install clang++: workflows do not compile with g++ 12.\n";
   return steps;
 }
 

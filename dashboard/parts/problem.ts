@@ -186,13 +186,16 @@ function tellOfNode(problem: Problem): ToldProblem {
       const title = `The service ${shortened(namesIn(path)[1] ?? '')} ${what}`;
       return { ...seen, href: null, title, detail: `${detail}. To fix this, ${problem.remedy}.` };
     }
-    case 'unsafe_code':
+    case 'unread_signal':
+    case 'stalled_run': {
+      const what = problem.code === 'stalled_run' ? 'has stalled' : 'has not read a message';
       return {
         ...seen,
         href: null,
-        title: `The code of ${shortened(namesIn(path)[1] ?? '')} may give a wrong result`,
-        detail: `${detail.replace(/^.*? may give a wrong result: /, '')}. To fix this, ${problem.remedy}.`,
+        title: `A run of ${shortened(namesIn(path)[1] ?? '')} ${what}`,
+        detail: `${detail.replace(new RegExp(`^.*? ${what}: `), '')}. To fix this, ${problem.remedy}.`,
       };
+    }
     case 'index_incomplete': {
       const name = namesIn(path).slice(1);
       return {

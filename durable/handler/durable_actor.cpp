@@ -10,7 +10,6 @@
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/served_kind.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/state/actor_line.hpp"
 #include "durable/state/history.hpp"
 #include "durable/state/reminder_marks.hpp"
@@ -171,10 +170,8 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     const message_in_progress in_case_of_crash{handling};
     has_changed_directly = run_handler(asked, handle, turn);
     // A worker checks its own handlers.
-    if (turn.forgets() && !remote_ && !kind_->is_workflow && !is_internal_actor(name_)) {
-      if (const auto warning = turn.check_writes_after_forget(); !warning.empty())
-        report_unsafe_code(node_, kind_->name, warning);
-    }
+    if (turn.forgets() && !remote_ && !kind_->is_workflow && !is_internal_actor(name_))
+      turn.check_writes_after_forget();
   } catch (const turn_waits& waits) {
     span.discard();
     return {.what = waits.how, .why = {}, .changed = false};

@@ -186,7 +186,6 @@ struct actor_kind {
   std::set<std::string, std::less<>> signals{}, updates{};
   std::shared_ptr<const workflows::workflow_definition> workflow{};  // null unless `is_workflow`
   std::shared_ptr<const wait_checker> waits{};       // null if the node keeps no waits for its actors
-  bool is_strict = false;                            // see docs/services/strict.md
   std::map<std::string, std::string> promised{};     // the type ids that its handle lists, with their names
   std::shared_ptr<const std::vector<hook>> hooks{};  // those of its service; null if there are none
   output_rules outputs{};

@@ -64,7 +64,7 @@ public:
   // The evaluation of a watch sends only its last reply, and only with this call.
   void send_watch_reply(std::int64_t run_started_at, bool has_ended);
   // See `writes_after_forget::check`.
-  [[nodiscard]] std::string check_writes_after_forget() { return after_forget_.check(p_.kind, *this); }
+  void check_writes_after_forget() { after_forget_.check(p_.kind, *this); }
 
 private:
   // Returns false if the reply has to go through the actor's mailbox.

@@ -7,7 +7,6 @@
 #include "durable/turns/turn.hpp"
 
 #include <optional>
-#include <string>
 #include <vector>
 
 namespace posthorn {
@@ -22,17 +21,14 @@ public:
   // The turn writes the entry of a map, or sets a reminder or a timer.
   void on_write() noexcept { has_write_ = state_.has_value(); }
 
-  // Returns a warning, or an empty string. For a strict kind, it throws `turn_error` instead.
-  [[nodiscard]] std::string check(const actor_kind& kind, raw_turn& turn) const {
-    if (!state_ || turn.rejected()) return {};
+  // Throws `turn_error` if the handler has written after `forget`.
+  void check(const actor_kind& kind, raw_turn& turn) const {
+    if (!state_ || turn.rejected()) return;
     const auto& next = turn.new_state();
-    if (!has_write_ && (!next || !kind.journal.same_state || kind.journal.same_state(*next, *state_)))
-      return {};
-    std::string text =
+    if (!has_write_ && (!next || !kind.journal.same_state || kind.journal.same_state(*next, *state_))) return;
+    throw turn_error{
         "a handler writes a state, a map, a reminder or a timer after turn.forget(), which erases that too: "
-        "reset the state instead of forgetting it, or write in a later turn";
-    if (kind.is_strict) throw turn_error{text};
-    return text;
+        "reset the state instead of forgetting it, or write in a later turn"};
   }
 
 private:

@@ -141,7 +141,6 @@ void execution::deliver(history_entry end, std::int64_t now) {
 
 void execution::take_rules_of(const history_entry& entry) {
   is_in_order_ = entry.since != 0;
-  is_after_old_event_ = !is_in_order_ && entry.step != 0 && entry.step != cancel_step_;
   resumes_losers_ = entry.resumes_losers;
   now_ = is_in_order_ ? entry.since : entry.at;
   last_event_at_ = entry.at;
@@ -236,8 +235,6 @@ void execution::run_until_waiting() {
       run_next();
       if (is_over()) check_end();
       if (continuation_) unwind();
-      if (cancelled_root_ && root_->has_ended() && !root_->thrown_ && !has_stopped())
-        destroy_cancelled_code();
     }
   });
   is_running_ = false;
@@ -349,7 +346,7 @@ void execution::check_not_closed(const wait& part) {
   if (step == nullptr || !part.has_started_ || open_.contains(step->number_)) return;
   report("its clean-up code awaits " + step_in_source(step->spec, step->line) +
              ", which the cancellation has withdrawn. Create a new step there",
-         /*may_stop=*/next_ == history_.size());
+         /*is_past=*/next_ < history_.size());
 }
 
 void execution::end(wait& which) {
@@ -424,6 +421,7 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
 
 // It belongs to the step that has just started.
 void execution::add_function(const std::string& name, function_ptr function) {
+  if (step_count_ == changed_function_) return;
   if (rules_.hooks) function = with_hooks(std::move(function), rules_.hooks, {hook_type::step, name_, name});
   if (!functions_) functions_ = std::make_shared<function_table>();
   functions_->add(step_count_, std::move(function));
@@ -474,9 +472,9 @@ const history_entry* execution::start_step(step_spec& spec, source_line line) {
   // The run was cancelled before it had recorded this step.
   if (is_cancellation(next_)) return nullptr;
   add_digest(spec);
-  note_cleanup_step(spec);
   if (next_ == history_.size()) {
     check_withdrawals();
+    check_not_moved(spec, line);
     if (has_stopped()) return nullptr;
     if (!passed_effects_.empty() && passed_effects_.contains(step_in_words(spec)))
       return stopped("its code would repeat " + step_in_words(spec) +

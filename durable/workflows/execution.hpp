@@ -39,9 +39,9 @@ class signal_loop;
 using revision_map = std::map<std::string, std::uint16_t, std::less<>>;
 
 struct code_rules {
-  bool is_strict = false;
+  std::uint32_t release = 0;                // from `release_hash`; 0 differs from every release
   const revision_map* revisions = nullptr;  // outlives the execution; may be null
-  bool is_check = false;                    // The check before a deploy also reports what may be harmless.
+  bool is_check = false;                    // The check before a deploy collects warnings.
   std::shared_ptr<const std::vector<hook>> hooks{};
 };
 
@@ -60,6 +60,12 @@ public:
   execution& operator=(const execution&) = delete;
 
   // --- for the turn ---
+
+  // A replay stops if another release would run a function with other arguments. These two calls precede it.
+  // The first says that the end of this step follows the history, so that its function does not run again.
+  void expect_end(std::uint32_t step) noexcept { expected_end_ = step; }
+  // The second names the only functions that will run, because a history that is cut does not show them.
+  void judge_only(std::set<std::uint32_t> steps) { judged_functions_ = std::move(steps); }
 
   void replay(const body& code, std::vector<history_entry> history, std::int64_t now);
   void replay(std::vector<history_entry> history, std::int64_t now) override {
@@ -85,17 +91,14 @@ public:
   }
   [[nodiscard]] value_ptr take_progress() override { return std::exchange(progress_, nullptr); }
   [[nodiscard]] attribute_changes take_attributes() override { return std::exchange(attributes_, {}); }
-  [[nodiscard]] std::vector<std::string> take_warnings() override { return std::exchange(warnings_, {}); }
+  // Returns what a check has found in the past of the run. It would not stop the run.
+  [[nodiscard]] std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
   [[nodiscard]] std::optional<step_outcome> ending() override;
   [[nodiscard]] bool has_ended() const noexcept override { return root_ && root_->has_ended(); }
   [[nodiscard]] bool has_stopped() const noexcept override { return !stop_reason_.empty(); }
   [[nodiscard]] std::size_t matched_count() const noexcept override { return next_; }
   [[nodiscard]] const value_ptr& continuation() const noexcept override { return continuation_; }
   [[nodiscard]] std::set<std::uint32_t> unread_signals() const override;
-  // Replays the history of a run that is cancelled or terminated, and destroys the coroutines. Returns a warning for
-  // each step that their destructors lose. Nothing else of this object is of use afterwards.
-  [[nodiscard]] std::vector<std::string> find_dropped_steps(std::vector<history_entry> history,
-                                                            std::int64_t now);
   // Call it in a handler of any exception from this object. Returns the reason without the run's name.
   [[nodiscard]] std::string reason_of_exception() const;
   // Returns the number of each guard that the code has asked for.
@@ -174,6 +177,10 @@ private:
     std::size_t at = 0;  // the index in the history
     std::string code_does;
   };
+  // The digests of the starts with one kind, name and type that the code has given other arguments.
+  struct changed_digests {
+    std::set<std::uint32_t> recorded, given;
+  };
   // How the last note of a struct's layout relates to the program's schema. A `wider` one has more fields.
   enum class layout_state : std::uint8_t { unknown, same, older, wider };
 
@@ -219,10 +226,12 @@ private:
   void check_withdrawals();
 
   // --- execution_checks.cpp ---
-  // Stops a strict run later if it `may_stop`, and otherwise adds a warning. Only a stop shows the details.
-  void report(const std::string& text, bool may_stop, const std::string& details = {});
+  // Stops the run later, unless the mistake `is_past`. Only a stop shows the details.
+  void report(const std::string& text, bool is_past, const std::string& details = {});
   void add_digest(step_spec& spec) const;
   void check_digest(const history_entry& start, const step_spec& spec, source_line line);
+  void check_not_moved(const step_spec& spec, source_line line);
+  [[nodiscard]] bool will_run_function(const history_entry& start) const;
   [[nodiscard]] layout_state& layout_state_of(std::uint64_t type);
   // Returns the note for a new input or event, or an empty string if an earlier one covers its value.
   [[nodiscard]] std::string new_note(const history_entry& entry);
@@ -232,10 +241,8 @@ private:
   void check_lost_updates();
   void check_end();
   void destroy_losers();
-  void destroy_cancelled_code();
   // Reports the step of a destructor if it has an effect that the run now loses.
   void check_not_dropped(const step_spec& spec, source_line line);
-  void note_cleanup_step(const step_spec& spec);
 
   const std::string name_;
   const body* const code_;
@@ -255,8 +262,10 @@ private:
   std::optional<bool> has_passed_end_;
   // The code may not have read these messages.
   std::vector<std::shared_ptr<step_wait>> taken_signals_, taken_updates_;
-  // A hash of the receiver and the type of each compensation, and of each step of the clean-up code.
-  std::vector<std::uint64_t> cleanup_steps_;
+  std::map<std::string, changed_digests> changed_digests_;  // by `step_in_words`
+  std::optional<std::set<std::uint32_t>> judged_functions_;
+  std::uint32_t expected_end_ = 0;
+  std::uint32_t changed_function_ = 0;  // the last step whose function must not run with the code's arguments
   std::vector<unpaired_withdrawal> unpaired_;
   std::vector<std::pair<std::uint64_t, layout_state>> layouts_;  // by the id of the struct
   std::vector<oversight> oversights_;
@@ -276,8 +285,8 @@ private:
   std::shared_ptr<function_table> functions_;
   std::vector<std::shared_ptr<const void>> kept_;  // see `keep_for_run`
   bool is_running_ = false, is_in_run_once_ = false, is_in_condition_ = false, resumes_losers_ = false;
-  bool is_in_order_ = false, is_after_old_event_ = false;  // The last event has a `since`, or is one of 0.4.
-  bool is_destroying_losers_ = false, is_destroying_cancelled_ = false;
+  bool is_in_order_ = false;  // The last event has a `since`.
+  bool is_destroying_losers_ = false;
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;

@@ -1,16 +1,14 @@
-// The part of an execution that finds code which may give a wrong result. A strict run stops there, and any other
-// collects a warning. See docs/services/strict.md.
+// The part of an execution that stops code which would give a wrong result. docs/internals/worker-protocol.md has the
+// rules, under "Replay".
 #include <algorithm>
 #include <unordered_map>
 #include <utility>
 #include "base/readable_text.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/turn.hpp"
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/value_digest.hpp"
 #include "durable/workflows/value_layout.hpp"
-#include "mailbox/message/outbox_ids.hpp"
 
 namespace posthorn::workflows {
 
@@ -44,8 +42,22 @@ std::string revision_name(const step_spec& spec) {
   return readable_type(type_text(spec.input->type));
 }
 
-std::uint64_t hash_of_receiver_and_type(const step_spec& spec) {
-  return lasting_hash(spec.name) ^ (spec.input ? spec.input->type : 0);
+std::string change_in_words(const step_spec& spec, source_line line) {
+  const bool is_function = !spec.input && spec.kind != step_kind::answer;
+  return "its code gives " + step_in_source(spec, line) +
+         (is_function ? " other arguments" : " another message") + " than its history has";
+}
+
+std::string revision_advice(const step_spec& spec) {
+  return "use `w.version`, or give the workflow `.revision(\"" + revision_name(spec) + "\", " +
+         std::to_string(spec.revision + 1) + ")`";
+}
+
+std::string move_in_words(const step_spec& spec, source_line line) {
+  return "its code gives " + step_in_source(spec, line) +
+         " what its history has at another step, so work would be repeated or lost. Keep the order of these "
+         "steps. To change it on purpose, " +
+         revision_advice(spec);
 }
 
 }  // namespace
@@ -55,9 +67,10 @@ std::string step_in_source(const step_spec& spec, source_line line) {
   return std::string{to_string(spec.kind)} + (name.empty() ? "" : ' ' + in_quotes(name)) + line.in_words();
 }
 
-void execution::report(const std::string& text, bool may_stop, const std::string& details) {
-  if (rules_.is_strict && may_stop) return stop_later(details.empty() ? text : text + " (" + details + ')');
-  if (warnings_.size() < unsafe_code_max && std::ranges::find(warnings_, text) == warnings_.end())
+void execution::report(const std::string& text, bool is_past, const std::string& details) {
+  if (!is_past) return stop_later(details.empty() ? text : text + " (" + details + ')');
+  if (rules_.is_check && warnings_.size() < oversights_max &&
+      std::ranges::find(warnings_, text) == warnings_.end())
     warnings_.push_back(text);
 }
 
@@ -65,6 +78,7 @@ void execution::report(const std::string& text, bool may_stop, const std::string
 
 void execution::add_digest(step_spec& spec) const {
   spec.digest = digest_of(spec);
+  spec.release = spec.digest != 0 ? rules_.release : 0;
   if (spec.digest == 0 || rules_.revisions == nullptr || rules_.revisions->empty()) return;
   if (const auto found = rules_.revisions->find(revision_name(spec)); found != rules_.revisions->end())
     spec.revision = found->second;
@@ -73,15 +87,47 @@ void execution::add_digest(step_spec& spec) const {
 void execution::check_digest(const history_entry& start, const step_spec& spec, source_line line) {
   if (start.spec.digest == 0 || start.spec.digest == spec.digest || start.spec.revision != spec.revision)
     return;
-  const bool is_function = !spec.input && spec.kind != step_kind::answer;
-  report("its code gives " + step_in_source(spec, line) +
-             (is_function ? " other arguments" : " another message") +
-             " than its history has. Make the code deterministic. To change " +
-             (is_function ? "them" : "the message") +
-             " on "
-             "purpose, use `w.version`, or give the workflow `.revision(\"" +
-             revision_name(spec) + "\", " + std::to_string(spec.revision + 1) + ")`",
-         /*may_stop=*/true, "step " + std::to_string(start.step));
+  const auto place = " (step " + std::to_string(start.step) + ')';
+  const auto change = change_in_words(spec, line);
+  const bool has_release = start.spec.release != 0;
+  if (has_release && start.spec.release == rules_.release)
+    return stop_later(change + ". Make the code deterministic. For a change on purpose, " +
+                      revision_advice(spec) + place);
+  auto& changed = changed_digests_[step_in_words(spec)];
+  changed.recorded.insert(start.spec.digest);
+  changed.given.insert(spec.digest);
+  if (changed.recorded.contains(spec.digest) || changed.given.contains(start.spec.digest))
+    return stop_later(move_in_words(spec, line) + place);
+  if (has_release && !spec.input && spec.kind != step_kind::answer) {
+    if (will_run_function(start))
+      return stop_later(change + ", and that function may still run. For a change on purpose, " +
+                        revision_advice(spec) + place);
+    changed_function_ = start.step;
+  }
+  report(change, /*is_past=*/true);
+}
+
+void execution::check_not_moved(const step_spec& spec, source_line line) {
+  if (changed_digests_.empty()) return;
+  const auto found = changed_digests_.find(step_in_words(spec));
+  if (found != changed_digests_.end() && found->second.recorded.contains(spec.digest))
+    stop_later(move_in_words(spec, line));
+}
+
+bool execution::will_run_function(const history_entry& start) const {
+  if (judged_functions_) return judged_functions_->contains(start.step);
+  if (start.spec.kind == step_kind::on_failure) return true;
+  // A cancellation ends all open steps.
+  auto cancellation = cancel_step_;
+  for (auto at = next_; at < history_.size(); ++at) {
+    const auto& entry = history_[at];
+    if (entry.what == history_entry::event::started) {
+      if (entry.spec.kind == step_kind::on_cancel) cancellation = entry.step;
+    } else if (entry.step == start.step || entry.step == cancellation) {
+      return false;
+    }
+  }
+  return start.step != expected_end_;
 }
 
 // --- the values that the code reads ---
@@ -115,28 +161,26 @@ void execution::check_recorded_value(const history_entry& entry) {
       stop("the field " + change.retyped + " has another type, position or default than when " + place() +
            " was recorded. Undo that change of the schema, and add a new field instead");
     if (!change.renumbered.empty())
-      report(change.renumbered +
-                 " had another ordinal when its history was recorded, so the code reads another value. Keep "
-                 "the ordinals in the schema, and give a new field a new name",
-             /*may_stop=*/true, place());
+      stop(change.renumbered +
+           " had another ordinal when its history was recorded, so the code reads another value. Keep "
+           "the ordinals in the schema, and give a new field a new name (" +
+           place() + ')');
   }
   // Without a note, the field may be one that the code has never had.
-  const bool may_lack_fields =
-      state == layout_state::wider || (state == layout_state::unknown && rules_.is_check);
-  if (may_lack_fields && has_unknown_fields(*recorded, own->schema))
+  const bool may_lack_fields = state == layout_state::wider || state == layout_state::unknown;
+  if (rules_.is_check && may_lack_fields && has_unknown_fields(*recorded, own->schema))
     report(
         "its history has a value of " + struct_name(own->schema) +
             " with a field that the code ignores. Keep that field in the schema until such runs have ended",
-        /*may_stop=*/state == layout_state::wider, place());
-  if (has_stopped()) throw run_stopped{stop_reason_};
+        /*is_past=*/true);
 }
 
 // --- oversights ---
 
 void execution::report_oversights() {
-  // A run of 0.4 has to go on as it did then. An input has no `since` in any version.
-  const bool may_stop = is_in_order_ || (!is_after_old_event_ && next_ == history_.size());
-  for (const auto& one : std::exchange(oversights_, {})) report(one.text, may_stop, one.exception);
+  // Earlier code has run from each entry to its next wait, unless that is the last one and unfinished, or the only one.
+  const bool is_past = next_ < history_.size() || (history_.size() > 1 && !history_.back().is_unfinished);
+  for (const auto& one : std::exchange(oversights_, {})) report(one.text, is_past, one.exception);
 }
 
 void execution::watch_bug(const wait& which) {
@@ -195,58 +239,10 @@ void execution::destroy_losers() {
   is_running_ = true;
 }
 
-// The clean-up code may refer to the frames of the workflow, so it goes first. Only its outcome stays.
-void execution::destroy_cancelled_code() {
-  std::vector<oversight> ignored;
-  const oversight_scope collecting{ignored};
-  const auto ended = std::make_shared<step_wait>(step_spec{step_kind::sleep});
-  ended->outcome_ = root_->outcome_;
-  ended->has_ended_ = true;
-  auto progress = progress_;
-  auto attributes = attributes_;
-  const bool was_running = std::exchange(is_running_, false);
-  is_destroying_cancelled_ = true;
-  ready_.clear();
-  unowned_.clear();
-  std::exchange(root_, ended).reset();
-  std::exchange(cancelled_root_, ended).reset();
-  is_destroying_cancelled_ = false;
-  is_running_ = was_running;
-  progress_ = std::move(progress);
-  attributes_ = std::move(attributes);
-}
-
-std::vector<std::string> execution::find_dropped_steps(std::vector<history_entry> history, std::int64_t now) {
-  expects(!root_ && code_ != nullptr && !rules_.is_strict, "a new execution with code examines a history");
-  try {
-    replay(std::move(history), now);
-  } catch (...) {
-    return {};  // A run may end although its code does not match its history.
-  }
-  // Clean-up code may take the same steps. `destroy_cancelled_code` follows it at a cancellation.
-  if (is_over() || !std::ranges::all_of(cleanups_, [](const auto& one) { return one.expired(); })) return {};
-  warnings_.clear();
-  destroy_cancelled_code();
-  return take_warnings();
-}
-
-void execution::note_cleanup_step(const step_spec& spec) {
-  if (spec.kind == step_kind::on_failure || cancelled_root_)
-    cleanup_steps_.push_back(hash_of_receiver_and_type(spec));
-}
-
-// A cancellation and a termination must succeed, so they do not stop a strict run.
 void execution::check_not_dropped(const step_spec& spec, source_line line) {
-  if (is_destroying_losers_ && has_effect(spec.kind) && oversights_.size() < unsafe_code_max)
+  if (is_destroying_losers_ && has_effect(spec.kind) && oversights_.size() < oversights_max)
     oversights_.push_back({"its code ends before the loser of a `race`, so a destructor's " +
                            step_in_source(spec, line) + " is dropped. Await that coroutine, or use `any`"});
-  if (!is_destroying_cancelled_ || (!has_effect(spec.kind) && spec.kind != step_kind::write)) return;
-  if (std::ranges::count(cleanup_steps_, hash_of_receiver_and_type(spec)) != 0) return;
-  report(
-      "a destructor's " + step_in_source(spec, line) +
-          " is dropped when the run is cancelled or terminated. Repeat it in `w.on_cancel`, or register the "
-          "message with `undo` or `w.on_failure`",
-      /*may_stop=*/false);
 }
 
 }  // namespace posthorn::workflows

@@ -48,8 +48,9 @@ bool execution::has_passed_end() {
   if (has_passed_end_) return *has_passed_end_;
   std::vector<oversight> ignored;
   const oversight_scope collecting{ignored};
-  execution probe{name_, replayed_, {rules_.is_strict, rules_.revisions, /*is_check=*/true}};
+  execution probe{name_, replayed_, {rules_.release, rules_.revisions, /*is_check=*/true}};
   probe.has_passed_end_ = true;
+  probe.judge_only({});
   try {
     probe.replay(history_, turn_at_);
   } catch (...) {

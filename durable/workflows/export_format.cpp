@@ -65,6 +65,7 @@ json::object exported_entry(const history_entry& entry) {
     set("until", spec.until);
     set("due", spec.due);
     set("digest", spec.digest);
+    set("release", spec.release);
     set("revision", spec.revision);
     set("function", spec.function_step);
     set("undoes", spec.undoes);
@@ -164,6 +165,7 @@ step_spec imported_spec(const export_fields& from) {
   out.until = from.number("until");
   out.due = from.number("due");
   out.digest = from.count("digest");
+  out.release = from.count("release");
   out.revision = static_cast<std::uint16_t>(from.number("revision", UINT16_MAX));
   out.function_step = from.count("function");
   out.undoes = from.count("undoes");

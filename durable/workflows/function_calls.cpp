@@ -35,6 +35,7 @@ value_ptr result_for_undo(const step_state& step) {
 std::shared_ptr<const function_table> functions_of(execution& code, std::vector<history_entry> history,
                                                    std::uint32_t step, std::int64_t now) {
   const auto has_function = [&] { return code.functions() && code.functions()->find(step); };
+  code.judge_only({step});
   try {
     code.replay(std::move(history), now);
     // An exception in the code is the better reason.

@@ -1,7 +1,6 @@
 #include "durable/workflows/oversights.hpp"
 
 #include "base/stack_trace.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -34,7 +33,7 @@ bool oversight_scope::is_collecting() noexcept {
 
 void oversight_scope::add(oversight found) {
   if (found.exception.empty() ? !is_collecting() : collected_oversights == nullptr) return;
-  if (count() < unsafe_code_max) collected_oversights->push_back(std::move(found));
+  if (count() < oversights_max) collected_oversights->push_back(std::move(found));
 }
 
 std::size_t oversight_scope::count() noexcept {

@@ -31,6 +31,9 @@ struct source_line {
   [[nodiscard]] std::string as_frame(const char* remark = "") const;
 };
 
+// An execution keeps at most this many oversights, and as many warnings.
+inline constexpr std::size_t oversights_max = 32;
+
 struct oversight {
   std::string text;         // It contains no data of the run.
   std::string exception{};  // the message of a bug; empty for any other oversight

@@ -77,12 +77,13 @@ std::set<std::uint32_t> pending_undos(const std::vector<history_entry>& entries)
 }
 
 // A run that compensates needs its code only for its undo functions.
-replay_verdict check_undos(const workflow_definition& workflow, exported_run run, bool is_strict) {
+replay_verdict check_undos(const workflow_definition& workflow, exported_run run) {
   const auto pending = pending_undos(run.entries);
   if (pending.empty()) return {};
   const auto now = run.entries.back().at;
   run.entries.resize(length_for_step(run.entries, *pending.rbegin()));
-  execution code{run.name, nullptr, {is_strict, &workflow.revisions, /*is_check=*/true}};
+  execution code{run.name, nullptr, {.revisions = &workflow.revisions, .is_check = true}};
+  code.judge_only(pending);
   const auto lacks_one = [&] {
     return std::ranges::any_of(pending,
                                [&](auto step) { return !code.functions() || !code.functions()->find(step); });
@@ -100,14 +101,14 @@ replay_verdict check_undos(const workflow_definition& workflow, exported_run run
 
 }  // namespace
 
-result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run, bool is_strict) {
+result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run) {
   if (auto checked = check_imported_values(run.entries); !checked) return checked.error();
   if (run.state == "compensating" || run.state == requests::compensation_failed)
-    return check_undos(workflow, std::move(run), is_strict);
+    return check_undos(workflow, std::move(run));
   if (!is_open_state(run.state)) erase_compensations(run.entries);
   replay_verdict out{.versions = recorded_guards(run.entries)};
   const auto now = run.entries.back().at;
-  execution code{run.name, nullptr, {is_strict, &workflow.revisions, /*is_check=*/true}};
+  execution code{run.name, nullptr, {.revisions = &workflow.revisions, .is_check = true}};
   try {
     code.replay(workflow.code, std::move(run.entries), now);
     (void)code.ending();

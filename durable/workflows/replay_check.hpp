@@ -20,7 +20,6 @@ struct replay_verdict {
 };
 
 // Fails if a value in the history is not safe to read.
-[[nodiscard]] result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run,
-                                                  bool is_strict = false);
+[[nodiscard]] result<replay_verdict> check_replay(const workflow_definition& workflow, exported_run run);
 
 }  // namespace posthorn::workflows

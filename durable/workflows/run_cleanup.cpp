@@ -9,7 +9,6 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "durable/kinds/kind_stats.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/joined_reason.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -64,23 +63,8 @@ void run_turn::on_deferred_cancellation() {
   history_.save();
 }
 
-// The end of the run must not depend on its code. So a separate replay examines the destructors, and sends
-// nothing.
-void run_turn::check_destructors() {
-  const bool has_coroutines = run_.state == run_state::running && run_.entry_count > 1;
-  const auto& context = turn_.context();
-  if (!has_coroutines || run_.is_cleaning_up() || !stop_reason(turn_).empty() || !context.when.crash.empty())
-    return;
-  if (host_ != nullptr) return is_in_cpp_worker() ? host_->check_destructors() : void();
-  execution code{turn_.self(), &workflow_.code, {.revisions = &workflow_.revisions, .is_check = true}};
-  for (const auto& text : code.find_dropped_steps(history_.read(), turn_.now()))
-    report_unsafe_code(context.node, context.kind.name, text);
-}
-
 void run_turn::begin_cancellation(const std::string& why) {
   const bool is_stopped = !stop_reason(turn_).empty();
-  // Otherwise the execution of the clean-up code examines them.
-  if (run_.state == run_state::running && open_cancel_step(history_.read()) == 0) check_destructors();
   leave_code();
   run_.is_cancelled = true;
   run_.restart = run_restart::none;

@@ -38,8 +38,6 @@ public:
   [[nodiscard]] virtual std::vector<history_entry> take_new_entries() = 0;
   [[nodiscard]] virtual value_ptr take_progress() = 0;
   [[nodiscard]] virtual attribute_changes take_attributes() = 0;
-  // Returns the mistakes that a strict run would stop at. A worker reports its own.
-  [[nodiscard]] virtual std::vector<std::string> take_warnings() { return {}; }
   // Returns how the code has ended, if it has.
   [[nodiscard]] virtual std::optional<step_outcome> ending() = 0;
   [[nodiscard]] virtual bool has_ended() const noexcept = 0;

@@ -188,6 +188,7 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setCallId(entry.spec.call_id);
     out.setDueOnClock(entry.spec.due_on_clock);
     out.setDigest(entry.spec.digest);
+    out.setRelease(entry.spec.release);
     out.setRevision(entry.spec.revision);
     if (entry.spec.has_options()) encode_options(out.initOptions(), entry.spec);
     if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
@@ -235,6 +236,7 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
       entry.spec.due = in.getDate();
       entry.spec.due_on_clock = in.getDueOnClock();
       entry.spec.digest = in.getDigest();
+      entry.spec.release = in.getRelease();
       entry.spec.revision = in.getRevision();
       if (in.hasServed()) decode_served(in.getServed(), entry.spec);
       if (in.hasOptions()) decode_options(in.getOptions(), entry.spec);

@@ -73,8 +73,6 @@ public:
   [[nodiscard]] virtual std::int64_t event_time() const = 0;
   // Returns true if earlier messages are parked until the code answers.
   [[nodiscard]] virtual bool is_behind() const = 0;
-  // Lets a C++ worker report the steps that the destructors lose if the run ends here. Nothing waits for that.
-  virtual void check_destructors() = 0;
   // The run needs no answer from its code any more.
   virtual void leave_code() = 0;
 };

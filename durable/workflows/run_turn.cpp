@@ -10,7 +10,6 @@
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/kinds/served_kind.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/local_calls.hpp"
@@ -20,6 +19,7 @@
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_outputs.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "durable/workflows/value_digest.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -38,9 +38,10 @@ struct run_turn::kept_execution {
 
 std::unique_ptr<execution> make_execution(const raw_turn& turn, const workflow_definition& workflow) {
   if (const auto crash = turn.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
-  return std::make_unique<execution>(turn.self(), &workflow.code,
-                                     code_rules{turn.context().kind.is_strict, &workflow.revisions,
-                                                /*is_check=*/false, turn.context().kind.hooks});
+  return std::make_unique<execution>(
+      turn.self(), &workflow.code,
+      code_rules{release_hash(turn.context().kind.release), &workflow.revisions,
+                 /*is_check=*/false, turn.context().kind.hooks});
 }
 
 run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow)
@@ -368,8 +369,6 @@ void run_turn::advance(run_code& code, unsigned events_max) {
     }
     if (!try_deliver(code, std::move(event))) return;
   }
-  for (const auto& text : code.take_warnings())
-    report_unsafe_code(turn_.context().node, turn_.context().kind.name, text);
   if (auto progress = code.take_progress()) run_.progress = std::move(progress);
   if (!ending && !code.continuation()) return;
   // A send must not get lost with the end of its run.

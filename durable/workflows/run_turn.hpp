@@ -66,8 +66,6 @@ public:
   // 0 stands for whatever the run waits for, or its first failed compensation.
   void on_skip(std::uint32_t step);
   void on_terminate(const std::string& reason);
-  // Precedes a cancellation or a termination. Reports the steps that the destructors of C++ code lose by it.
-  void check_destructors();
   // Without a token, it only replies with the plan.
   void on_reset(std::uint32_t step, const std::string& token);
 

@@ -141,6 +141,7 @@ struct step_spec {
 
   // A replay compares the hash of the step's arguments if the code has the same revision. 0: there is none.
   std::uint32_t digest = 0;
+  std::uint32_t release = 0;  // a hash of the release whose code has made the digest; 0: unknown
   std::uint16_t revision = 0;
   std::int64_t due = 0;           // the date at which `limit` passes, if the code has given it
   std::int64_t due_on_clock = 0;  // the run sets it: the same by `run_clock`; 0 in the steps of 0.4

@@ -1,5 +1,6 @@
 #include "durable/workflows/value_digest.hpp"
 
+#include "base/program_hash.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/workflows/local_function.hpp"
 
@@ -75,6 +76,11 @@ std::uint32_t digest_of(const step_spec& spec) {
   if (records_value(spec.kind) || spec.kind == step_kind::write) return 0;
   auto hash = content_hash(*spec.input);
   if (!spec.routing_key.empty()) hash = hash_with_bytes(hash, spec.routing_key);
+  return std::max(static_cast<std::uint32_t>(hash), std::uint32_t{1});
+}
+
+std::uint32_t release_hash(std::uint32_t number, std::string_view name) {
+  const auto hash = hash_with_bytes(hash_of_loaded_code() + number, name);
   return std::max(static_cast<std::uint32_t>(hash), std::uint32_t{1});
 }
 

@@ -11,6 +11,7 @@
 #include <capnp/any.h>
 
 #include <cstdint>
+#include <string_view>
 
 namespace posthorn::workflows {
 
@@ -20,5 +21,9 @@ namespace posthorn::workflows {
 
 // Returns the digest of a step's message and routing key, or 0 if the step has none.
 [[nodiscard]] std::uint32_t digest_of(const step_spec& spec);
+
+// Returns the `release` of this program's starts, which is never 0. It changes with the program's code, with the
+// number of the service's release, and with the name of a worker's release.
+[[nodiscard]] std::uint32_t release_hash(std::uint32_t number, std::string_view name = {});
 
 }  // namespace posthorn::workflows

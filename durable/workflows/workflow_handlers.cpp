@@ -29,9 +29,7 @@ bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::
     if (!run.release_joiner(text_field(body, "from"), text_field(body, "correlation")))
       run.on_cancel(reason());
   } else if (type == requests::terminate_type) {
-    run_turn run{turn, workflow};
-    run.check_destructors();
-    run.on_terminate(reason());
+    run_turn{turn, workflow}.on_terminate(reason());
   } else if (type == requests::skip_type) {
     run_turn{turn, workflow}.on_skip(step_field(body));
   } else if (type == requests::join_type) {

@@ -77,7 +77,6 @@ private:
   void connect() {
     constexpr posthorn::workers::credit_limit limit{32, std::size_t{64} << 20U};
     runner_.emplace(kinds_, settings_.cached_runs_max);
-    sent_warning_count_ = 0;
     id_ = node_.actors->workers()->attach(
         {.manifest = manifest_, .name = "simulated", .credit = {limit, limit, limit}},
         std::make_shared<connection>(life_));
@@ -130,7 +129,6 @@ private:
   }
 
   void flush() {
-    for (auto& next : runner_->warnings().take_after(sent_warning_count_)) out_.push_back(std::move(next));
     if (settings_.on_send) {
       for (auto& next : out_) settings_.on_send(next);
     }
@@ -144,7 +142,6 @@ private:
   const manifest_ptr manifest_;
   posthorn::workers::worker_id id_ = 0;
   std::vector<item> in_, out_;
-  std::size_t sent_warning_count_ = 0;
   bool is_killed_ = false;
   std::optional<posthorn::workers::task_runner> runner_;
   std::map<std::string, task> tasks_;  // by grant

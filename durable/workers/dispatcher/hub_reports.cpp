@@ -83,12 +83,14 @@ void find_missing_workers(const hub_state& state, const service_map& services, s
   for (auto& [reason, one] : by_reason) out.push_back(std::move(one));
 }
 
-// The count is that of the workers with the same mistake.
-void find_unsafe_code(const hub_state& state, std::vector<problem>& out) {
+// The count is that of the workers with the same warning.
+void find_warnings(const hub_state& state, std::vector<problem>& out) {
   std::map<std::string, problem> by_reason;
   for (const auto& one : state.pool.warnings()) {
-    const auto reason = "the code of " + in_quotes(one.kind) + " may give a wrong result: " + one.text;
-    const problem found{problem_kind::unsafe_code, "/code/" + one.kind, reason, one.since, 0};
+    const auto reason =
+        "a run of " + in_quotes(one.kind) +
+        (one.what == problem_kind::stalled_run ? " has stalled: " : " has not read a message: ") + one.text;
+    const problem found{one.what, "/code/" + one.kind, reason, one.since, 0};
     auto& listed = by_reason.try_emplace(one.service + '/' + reason, found).first->second;
     ++listed.count;
     listed.since = std::min(listed.since, one.since);
@@ -143,7 +145,7 @@ void add_worker_metrics(const hub_state& state, const service_map& services, std
 void find_worker_problems(const hub_state& state, const service_map& services, std::int64_t now,
                           std::vector<problem>& out) {
   find_missing_workers(state, services, out);
-  find_unsafe_code(state, out);
+  find_warnings(state, out);
   find_standstills(state, now, out);
   for (const auto& one : state.pool.stuck()) {
     out.push_back({problem_kind::worker_stuck, "/workers/" + one.service + '/' + std::to_string(one.worker),

@@ -1,7 +1,6 @@
 #include "durable/workers/dispatcher/worker_pool.hpp"
 
 #include "base/readable_text.hpp"
-#include "durable/kinds/unsafe_code.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -124,8 +123,7 @@ void worker_pool::on_item(worker& from, item next) {
 }
 
 void worker_pool::on_warning(worker& from, const fields& given) {
-  constexpr std::size_t kind_size_max = 64, text_size_max = 2000;
-  if (from.warnings.size() == unsafe_code_max) return;
+  constexpr std::size_t kind_size_max = 64, text_size_max = 2000, warnings_max = 32;
   // A problem has one line, which includes the frames of a stack trace.
   const auto one_line = [&given](std::string_view field, std::size_t size_max) {
     std::string out;
@@ -135,8 +133,16 @@ void worker_pool::on_warning(worker& from, const fields& given) {
     }
     return out;
   };
-  from.warnings.push_back({from.report.info.manifest->service, one_line("kind", kind_size_max),
-                           one_line("text", text_size_max), out_.date});
+  auto kind = one_line("kind", kind_size_max), text = one_line("text", text_size_max);
+  for (const auto what : {problem_kind::unread_signal, problem_kind::stalled_run}) {
+    if (given.text_or("problem") != to_string(what)) continue;
+    if (from.warnings.size() < warnings_max)
+      from.warnings.push_back(
+          {what, from.report.info.manifest->service, std::move(kind), std::move(text), out_.date});
+    return;
+  }
+  if (from.logged_warning_count++ < warnings_max)
+    out_.deferrable.warnings.push_back("a worker warns of the code of " + in_quotes(kind) + ": " + text);
 }
 
 void worker_pool::on_read(worker& from, task& which, item read) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <unordered_map>
 
+#include "broker/telemetry/problems.hpp"
 #include "durable/workers/dispatcher/admission.hpp"
 #include "durable/workers/dispatcher/hub_effects.hpp"
 
@@ -26,8 +27,9 @@ struct standstill_report {
   std::int64_t since = 0;  // by the wall clock
 };
 
-// A mistake in a worker's code that a strict service would refuse.
+// A problem of a run that only its worker can see.
 struct code_warning {
+  problem_kind what = problem_kind::unread_signal;
   std::string service{}, kind{}, text{};
   std::int64_t since = 0;
 };
@@ -90,6 +92,7 @@ private:
     std::size_t stuck = 0;
     std::int64_t stuck_since = 0;
     std::vector<code_warning> warnings{};
+    std::size_t logged_warning_count = 0;
   };
 
   void on_claim(worker& at, node_number from, const hub_message& message);

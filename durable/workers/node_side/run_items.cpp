@@ -158,10 +158,12 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_ca
     out.limit = std::chrono::milliseconds{time_in(entry, "within")};
   if (is_resumable(kind) && out.has_deadline() && !entry.has("until"))
     out.due = std::min(entry.number_or("due"), workflows::until_max);
-  const auto digest = entry.number_or("digest"), revision = entry.number_or("revision");
-  if (digest > UINT32_MAX || revision > UINT16_MAX)
-    throw invalid_item{"a digest has at most 32 bits, and a revision 16"};
+  const auto digest = entry.number_or("digest"), release = entry.number_or("release"),
+             revision = entry.number_or("revision");
+  if (digest > UINT32_MAX || release > UINT32_MAX || revision > UINT16_MAX)
+    throw invalid_item{"a digest and a release have at most 32 bits, and a revision 16"};
   out.digest = static_cast<std::uint32_t>(digest);
+  out.release = static_cast<std::uint32_t>(release);
   out.revision = static_cast<std::uint16_t>(revision);
   if (kind == step_kind::answer) {
     out.answers = step_in(entry, "answers");
@@ -276,6 +278,7 @@ boost::json::object entry_fields(const history_entry& entry, item& to, bool is_c
     if (entry.spec.undoes != 0) out["undoes"] = entry.spec.undoes;
     if (entry.spec.due != 0) out["due"] = entry.spec.due;
     if (entry.spec.digest != 0) out["digest"] = entry.spec.digest;
+    if (entry.spec.release != 0) out["release"] = entry.spec.release;
     if (entry.spec.revision != 0) out["revision"] = entry.spec.revision;
     return out;
   }

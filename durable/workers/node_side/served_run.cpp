@@ -62,10 +62,6 @@ public:
   news poll() override {
     attempts_.poll();
     for (auto& event : channel_.take_events()) {
-      if (event.grant == last_replay_) {
-        on_last_replay(event);
-        continue;
-      }
       // One replay then serves all parallel steps. A worker of 0.4 would otherwise replay the history for each.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
       if (attempts_.on_event(event)) {
@@ -184,34 +180,6 @@ private:
   [[nodiscard]] std::int64_t event_time() const override { return now_.time; }
   [[nodiscard]] bool is_behind() const override { return questions_.is_slow(); }
   [[nodiscard]] bool is_waiting() const override { return now_.waits.has_value(); }
-  // The event of this probe withdraws the input. The worker reports what it finds, so the result has no use.
-  void check_destructors() override {
-    constexpr std::chrono::seconds patience{5};
-    // The code may crash or hang its workers.
-    if (is_poison_ || questions_.is_retrying() || questions_.is_slow()) return;
-    channel_.finish(last_replay_);
-    const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(now_.history->read());
-    auto task = channel_.new_task("run");
-    last_pages_ = {entries, 0, entries->size(), /*is_capnp=*/true};
-    last_pages_.add_page(task);
-    task.head["probe"] = true;
-    task.head["event"] = entry_fields({.what = workflows::history_entry::event::ended,
-                                       .at = now_.time,
-                                       .outcome = {workflows::step_end::withdrawn}},
-                                      task, /*is_capnp=*/true);
-    auto spec = channel_.new_spec(lane::turns);
-    spec.release = own_release();
-    spec.patience = patience;
-    spec.needs_worker_now = true;
-    last_replay_ = channel_.submit(std::move(spec), std::move(task));
-  }
-  // The task is not repeated after a failure.
-  void on_last_replay(const task_event& event) {
-    if (is_item(event, "read"))
-      return channel_.answer(event, [this](item& value) { last_pages_.add_page(value); });
-    channel_.finish(last_replay_);
-    last_pages_ = {};
-  }
   void leave_code() override {
     questions_.clear();
     advance_.reset();
@@ -315,8 +283,6 @@ private:
   sequence timed_{};                         // a worker has got `time_` for the events of this message
   std::int64_t time_ = 0;
   grant_id watch_ = 0, last_grant_ = 0;
-  grant_id last_replay_ = 0;                 // the task of `check_destructors`
-  history_pages last_pages_;                 // its history
   worker_id last_worker_ = 0;                // may keep an execution under `last_grant_`
   std::optional<std::uint64_t> generation_;  // of the workers, before the first task since the last stop
   std::string tried_release_, failed_release_;

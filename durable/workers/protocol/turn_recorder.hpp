@@ -38,9 +38,7 @@ public:
   // Call this once, after the handler has returned. The item lacks "grant" and "at".
   [[nodiscard]] item finish();
   // See `writes_after_forget::check`.
-  [[nodiscard]] std::string check_writes_after_forget() {
-    return after_forget_.check(given_.turn.kind, *this);
-  }
+  void check_writes_after_forget() { after_forget_.check(given_.turn.kind, *this); }
 
   [[nodiscard]] std::int64_t now() const noexcept override;
   [[nodiscard]] std::string idempotency_key() const override;

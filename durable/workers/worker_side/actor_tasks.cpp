@@ -15,8 +15,7 @@ namespace {
 
 class actor_task {
 public:
-  actor_task(const actor_kind& kind, worker_task& task, code_warnings& warnings)
-      : kind_{kind}, task_{task}, warnings_{warnings} {
+  actor_task(const actor_kind& kind, worker_task& task) : kind_{kind}, task_{task} {
     if (!given_.has("state")) return;
     const auto bytes = given_.body("state");
     stored_.state.assign(bytes.begin(), bytes.end());
@@ -150,8 +149,7 @@ private:
       throw;
     }
     has_read_user_ = turn.has_read_user();
-    if (auto warning = turn.check_writes_after_forget(); !warning.empty())
-      warnings_.add(kind_.name, std::move(warning));
+    turn.check_writes_after_forget();
     auto out = turn.finish();
     if (!turn.rejected() && !is_query) take_outcome(turn, out);
     return out;
@@ -187,7 +185,6 @@ private:
 
   const actor_kind& kind_;
   worker_task& task_;
-  code_warnings& warnings_;
   const fields given_{task_.content()};
   const std::string name_{given_.text("actor")};
   const std::string_view what_ = given_.text("do"), ask_prefix_ = given_.text_or("askPrefix");
@@ -201,8 +198,6 @@ private:
 
 }  // namespace
 
-void run_actor_task(const actor_kind& kind, worker_task& task, code_warnings& warnings) {
-  actor_task{kind, task, warnings}.run();
-}
+void run_actor_task(const actor_kind& kind, worker_task& task) { actor_task{kind, task}.run(); }
 
 }  // namespace posthorn::workers

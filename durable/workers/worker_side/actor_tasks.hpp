@@ -4,7 +4,6 @@
 // Errors    an exception of a handler becomes its result. `task_aborted` and `invalid_item` pass.
 #pragma once
 
-#include "durable/workers/worker_side/code_warnings.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
 namespace posthorn {
@@ -13,6 +12,6 @@ struct actor_kind;
 
 namespace posthorn::workers {
 
-void run_actor_task(const actor_kind& kind, worker_task& task, code_warnings& warnings);
+void run_actor_task(const actor_kind& kind, worker_task& task);
 
 }  // namespace posthorn::workers

@@ -26,6 +26,7 @@ workflows::step_spec recorded_start_in(const fields& entry) {
   out.until = entry.number_or("until");
   out.due = entry.number_or("due");
   out.digest = static_cast<std::uint32_t>(entry.number_or("digest"));
+  out.release = static_cast<std::uint32_t>(entry.number_or("release"));
   out.revision = static_cast<std::uint16_t>(entry.number_or("revision"));
   return out;
 }
@@ -83,6 +84,7 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
   if (spec.until != 0) out["until"] = spec.until;
   if (spec.due != 0) out["due"] = spec.due;
   if (spec.digest != 0) out["digest"] = spec.digest;
+  if (spec.release != 0) out["release"] = spec.release;
   if (spec.revision != 0) out["revision"] = spec.revision;
   if (!spec.routing_key.empty()) out["routingKey"] = text_value(to, spec.routing_key);
   if (spec.options != call_options{} || spec.is_function()) out["policy"] = step_policy_fields(spec, to);

@@ -6,6 +6,7 @@
 #include "durable/workers/worker_side/run_entries.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/value_digest.hpp"
 
 #include <algorithm>
 #include <list>
@@ -122,10 +123,12 @@ item stopped_run_result(const std::string& why, std::optional<std::size_t> match
   return out;
 }
 
-std::unique_ptr<execution> new_execution(const actor_kind& kind, std::string_view name) {
+std::unique_ptr<execution> new_execution(const actor_kind& kind, std::string_view name,
+                                         std::string_view release) {
   return std::make_unique<execution>(
       std::string{name}, &kind.workflow->code,
-      workflows::code_rules{kind.is_strict, &kind.workflow->revisions, /*is_check=*/false, kind.hooks});
+      workflows::code_rules{workflows::release_hash(kind.release, release), &kind.workflow->revisions,
+                            /*is_check=*/false, kind.hooks});
 }
 
 // Returns a result without the changes, or nullopt if the event does not fit the execution.
@@ -133,6 +136,7 @@ std::optional<item> advance_run(execution& code, const execution::body& body, ru
   bool is_replaying = true;
   try {
     item out{boost::json::object{{"t", "result"}, {"verdict", "waiting"}}};
+    if (asked.event) code.expect_end(asked.event->step);
     if (!asked.history.empty()) code.replay(body, std::move(asked.history), asked.now);
     if (asked.is_probe) return out;
     if (asked.event) {
@@ -151,19 +155,10 @@ std::optional<item> advance_run(execution& code, const execution::body& body, ru
   }
 }
 
-// The run of this task is cancelled or terminated.
-std::vector<std::string> dropped_steps_of(const actor_kind& kind, worker_task& task) {
-  const fields given{task.content()};
-  execution code{std::string{given.text("actor")},
-                 &kind.workflow->code,
-                 {.revisions = &kind.workflow->revisions, .is_check = true}};
-  return code.find_dropped_steps(read_run_history(task), given.number("now"));
-}
-
 }  // namespace
 
-run_tasks::run_tasks(std::size_t cached_runs_max, code_warnings& warnings)
-    : cache_{std::make_unique<cache>(cached_runs_max)}, warnings_{warnings} {}
+run_tasks::run_tasks(std::size_t cached_runs_max, std::string release)
+    : cache_{std::make_unique<cache>(cached_runs_max)}, release_{std::move(release)} {}
 
 run_tasks::~run_tasks() = default;
 
@@ -191,7 +186,7 @@ void run_tasks::run_step(const actor_kind& kind, worker_task& task) {
     return task.send({boost::json::object{{"t", "miss"}}}, /*is_last=*/true);
   if (!function) {
     auto history = read_run_history(task);
-    const auto code = new_execution(kind, actor);
+    const auto code = new_execution(kind, actor, release_);
     try {
       function = functions_of(*code, std::move(history), step, given.number("now"))->find(step);
     } catch (...) {
@@ -206,12 +201,8 @@ item run_tasks::answer(const actor_kind& kind, worker_task& task) {
   const fields given{task.content()};
   const auto actor = given.text("actor");
   auto [grant, code] = cache_->take(actor);
-  if (given.flag("probe") && given.has("event")) {
-    for (auto& text : dropped_steps_of(kind, task)) warnings_.add(kind.name, std::move(text));
-    return {boost::json::object{{"t", "result"}, {"verdict", "waiting"}}};
-  }
   if (given.has("history")) {
-    code = new_execution(kind, actor);
+    code = new_execution(kind, actor, release_);
   } else if (grant != parse_grant(given.text("previous"))) {
     code.reset();
   }
@@ -222,7 +213,6 @@ item run_tasks::answer(const actor_kind& kind, worker_task& task) {
   add_run_changes(*code, *out);
   if (const auto since = given.has("event") ? given.object("event").number_or("since") : 0; since != 0)
     out->head["since"] = since;
-  for (auto& text : code->take_warnings()) warnings_.add(kind.name, std::move(text));
   if (fields{*out}.text("verdict") == "waiting") {
     auto functions = code->functions();
     cache_->put(

@@ -4,10 +4,10 @@
 // Errors    `task_aborted`, and `turn_error` from a read of the history. Other errors stop the run.
 #pragma once
 
-#include "durable/workers/worker_side/code_warnings.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
 #include <memory>
+#include <string>
 
 namespace posthorn {
 struct actor_kind;
@@ -18,7 +18,7 @@ namespace posthorn::workers {
 class run_tasks {
 public:
   // With 0, each event replays its run.
-  run_tasks(std::size_t cached_runs_max, code_warnings& warnings);
+  run_tasks(std::size_t cached_runs_max, std::string release);
   ~run_tasks();
   run_tasks(const run_tasks&) = delete;
   run_tasks& operator=(const run_tasks&) = delete;
@@ -32,7 +32,7 @@ private:
   void run_step(const actor_kind& kind, worker_task& task);
 
   const std::unique_ptr<cache> cache_;
-  code_warnings& warnings_;
+  const std::string release_;
 };
 
 }  // namespace posthorn::workers

@@ -11,8 +11,9 @@
 
 namespace posthorn::workers {
 
-task_runner::task_runner(std::vector<std::shared_ptr<const actor_kind>> kinds, std::size_t cached_runs_max)
-    : runs_{std::make_unique<run_tasks>(cached_runs_max, warnings_)} {
+task_runner::task_runner(std::vector<std::shared_ptr<const actor_kind>> kinds, std::size_t cached_runs_max,
+                         std::string release)
+    : runs_{std::make_unique<run_tasks>(cached_runs_max, std::move(release))} {
   for (auto& kind : kinds) kinds_[kind->name].swap(kind);
   watch_fatal_signals();
 }
@@ -46,7 +47,7 @@ void task_runner::dispatch(worker_task& task) {
   if ((what == "call") != kind.is_activity())
     throw invalid_item{"the kind " + in_quotes(kind.name) + " has no task " + in_quotes(what)};
   if (kind.is_activity()) return run_call_task(kind, task);
-  kind.is_workflow ? runs_->run(kind, task) : run_actor_task(kind, task, warnings_);
+  kind.is_workflow ? runs_->run(kind, task) : run_actor_task(kind, task);
 }
 
 }  // namespace posthorn::workers
