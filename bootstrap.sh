@@ -389,9 +389,9 @@ install_kafka_clients() {
 # The frameworks are those of docs/services/python-frameworks.md. A change of the list renews the environment.
 install_current_python() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/python
-  local -a wanted=(python=3.13 pydantic=2 websockets pytest hypothesis=6.170 mypy=1.20 ruff=0.16
+  local -a wanted=(python=3.14 pydantic=2 websockets pytest hypothesis=6.170 mypy=1.20 ruff=0.16
     asgiref=3.11 django=6.0 fastapi=0.135 gevent=25.9 httpx=0.28 opentelemetry-exporter-otlp-proto-http=1.40 opentelemetry-sdk=1.40
-    postgresql=16 psycopg=3.2 sentry-sdk=2.55 uvicorn=0.48)
+    postgresql=18 psycopg=3.3 sentry-sdk=2.55 uvicorn=0.48)
   [[ ! -f $prefix/wanted.txt || $(<"$prefix/wanted.txt") != "${wanted[*]}" ]] || return 0
   install_from_conda "$prefix" "${wanted[@]}" && echo "${wanted[*]}" >"$prefix/wanted.txt" && return 0
   say "The lint of the Python SDK and its tests with current libraries will be skipped: micromamba is missing, or could not install them."
