@@ -1,7 +1,6 @@
 """Manages Django's database connections around handlers. It needs Django 4.2 or later.
 
-Example:
-    posthorn.serve("shop", [Stock, order], hooks=[close_connections])
+A worker adds this hook by itself if Django is set up when the worker is created.
 """
 
 import asyncio

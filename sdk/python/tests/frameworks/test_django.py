@@ -5,7 +5,7 @@ from contextlib import contextmanager
 import pytest
 
 import posthorn
-from real_node import until
+from real_node import RealNode, until
 
 from .projects import running, write_project
 
@@ -31,6 +31,16 @@ PROJECT = {
             is_sent = models.BooleanField(default=False)
     """,
 }
+COMMAND = "shop/management/commands/worker.py"
+COMMAND_WITH_HOOK = """
+    import posthorn
+    from django.core.management.base import BaseCommand
+    from posthorn.django import close_connections
+    from shop.workflows import invoice
+    class Command(BaseCommand):
+        def handle(self, **options):
+            posthorn.serve("shop", [invoice], hooks=[close_connections])
+"""
 CONNECTIONS = "select count(*) from pg_stat_activity where application_name = 'worker'"
 
 
@@ -44,6 +54,16 @@ def database(tmp_path_factory):
         yield server
 
 
+@pytest.fixture
+def fresh_node(tmp_path_factory):
+    node = RealNode(tmp_path_factory.mktemp("node"))
+    try:
+        node.start()
+        yield node
+    finally:
+        node.remove()
+
+
 @contextmanager
 def locked_table(database):
     with database.connect() as connection:
@@ -52,14 +72,17 @@ def locked_table(database):
         connection.close()
 
 
-def test_steps_survive_a_restart_of_the_database_and_leave_no_connection(real_node, database, tmp_path):
-    write_project(tmp_path, PROJECT)
-    variables = {"POSTHORN_URL": real_node.url, "DATABASE_PORT": str(database.port)}
+@pytest.mark.parametrize("files", [{}, {COMMAND: COMMAND_WITH_HOOK}], ids=["by default", "with the hook"])
+def test_steps_survive_a_restart_of_the_database_and_leave_no_connection(fresh_node, database, tmp_path, files):
+    write_project(tmp_path, PROJECT | files)
+    with database.connect() as connection:
+        connection.execute("truncate shop_invoice")
+    variables = {"POSTHORN_URL": fresh_node.url, "DATABASE_PORT": str(database.port)}
     with (
         running(tmp_path, "-m", "django", "worker", "--settings", "settings", **variables) as worker,
-        posthorn.Client(url=real_node.url) as client,
+        posthorn.Client(url=fresh_node.url) as client,
     ):
-        real_node.wait_for_kind("invoice")
+        fresh_node.wait_for_kind("invoice")
         assert [client.start("invoice", f"a{n}").result(60) for n in range(3)] == [1] * 3
         until(lambda: database.value(CONNECTIONS) == 0)
 

@@ -1,6 +1,7 @@
 """The options of a worker, and their defaults."""
 
 import os
+import sys
 from collections.abc import Sequence
 from typing import TypedDict
 
@@ -65,9 +66,18 @@ class WorkerSettings:
         self.check_replay = options.get("check_replay", os.environ.get("POSTHORN_DEV") == "1")
         self.drain_seconds = seconds(options.get("drain_timeout", 25))
         self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
-        self.hooks = check_hooks(options.get("hooks", ()))
+        self.hooks = _with_django(check_hooks(options.get("hooks", ())))
         check_strict(options.get("strict"))
         self.strict = True
+
+
+def _with_django(hooks: tuple[Hook, ...]) -> tuple[Hook, ...]:
+    """Django replaces a broken connection only between web requests, so a worker's threads would keep theirs."""
+    if "django.conf" not in sys.modules or not sys.modules["django.conf"].settings.configured:
+        return hooks
+    from ..django import close_connections
+
+    return hooks if close_connections in hooks else (close_connections, *hooks)
 
 
 def _token_issuers(users: Sequence[str] | None) -> list[str] | None:
