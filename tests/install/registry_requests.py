@@ -67,16 +67,17 @@ def serve_index(folder: Path, requests: list[str]) -> None:
         def log_message(self, *_: object) -> None:
             requests.append(self.path)
 
-    for name in (*MODULES, "setuptools", "mypy"):
+    for name in (*MODULES, "setuptools", "mypy", "ruff"):
         (folder / name).mkdir(parents=True)
     for name in MODULES:
         repack(name, folder / name)
     shutil.copy(next(Path("/usr/share/python-wheels").glob("setuptools-*.whl")), folder / "setuptools")
-    # uv installs a new project's development tools. The quick start does not run mypy, so its wheel is empty.
-    with zipfile.ZipFile(folder / "mypy/mypy-1-py3-none-any.whl", "w") as wheel:
-        wheel.writestr("mypy-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: mypy\nVersion: 1\n")
-        wheel.writestr("mypy-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
-        wheel.writestr("mypy-1.dist-info/RECORD", "")
+    # uv installs a new project's development tools. The quick start runs no linter, so their wheels are empty.
+    for name in ("mypy", "ruff"):
+        with zipfile.ZipFile(folder / f"{name}/{name}-1-py3-none-any.whl", "w") as wheel:
+            wheel.writestr(f"{name}-1.dist-info/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n")
+            wheel.writestr(f"{name}-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+            wheel.writestr(f"{name}-1.dist-info/RECORD", "")
     server = http.server.ThreadingHTTPServer(("127.0.0.1", INDEX_PORT), functools.partial(Handler, directory=str(folder)))
     threading.Thread(target=server.serve_forever, daemon=True).start()
 

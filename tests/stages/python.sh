@@ -18,6 +18,35 @@ python_tools_find_faults() {
   ! output=$(run_mypy "$fault") && [[ $output == *no-untyped-def* ]]
 }
 
+# Prints what the linters of a new project report for its app.py with the code from stdin added.
+lint_python_template() (
+  local project=$install_root/python-template file
+  mkdir -p "$project"
+  for file in app.py pyproject.toml; do sed 's/@NAME@/shop/' "cli/templates/python/$file.in" >"$project/$file"; done
+  cat >>"$project/app.py"
+  export MYPYPATH=$PWD/sdk/python/src
+  cd "$project" || exit
+  "$current_python/ruff" check --quiet --no-cache 2>&1
+  "$current_python/mypy" --no-error-summary --follow-imports=silent --cache-dir "$python_cache/template-mypy" 2>&1
+)
+
+python_template_finds_faults() {
+  local output rule
+  output=$(lint_python_template </dev/null) && [[ -z $output ]] || return 1
+  output=$(lint_python_template <<'PYTHON'
+async def order(w: posthorn.WorkflowContext) -> None:
+    import asyncio, time
+    for seat in "ab":
+        w.step(lambda: seat)
+    if order(w):
+        asyncio.create_task(order(w))
+    w.sleep(1)
+    time.sleep(1)
+PYTHON
+  ) && return 1
+  for rule in unused-awaitable truthy-bool ASYNC251 B023 RUF006; do [[ $output == *"$rule"* ]] || return 1; done
+}
+
 python_examples_have_right_types() {
   python3 sdk/python/tests/manual_examples.py "$install_root/python-examples" && run_mypy "$install_root/python-examples"
 }
@@ -43,6 +72,7 @@ test_python_sdk() {
     check 'the types of the Python SDK are right' run_mypy
     check 'the types of the Python examples in the manual are right' python_examples_have_right_types
     check 'ruff and mypy can fail' python_tools_find_faults
+    check "the linters of a new Python project find a missing await" python_template_finds_faults
     run_pytest "$current_python/python" current
   else
     skip 'the lint of the Python SDK and its tests with current libraries need micromamba'
