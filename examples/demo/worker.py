@@ -24,4 +24,4 @@ class Rating:
 if __name__ == "__main__":
     argparse.ArgumentParser(description=__doc__).parse_args()
     logging.basicConfig(level=logging.INFO, format="%(message)s")
-    posthorn.serve("ratings", [Rating], strict=True, shards=3, name="rater")
+    posthorn.serve("ratings", [Rating], shards=3, name="rater")

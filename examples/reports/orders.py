@@ -29,4 +29,4 @@ class Order:
 
 if __name__ == "__main__":
     argparse.ArgumentParser(description=__doc__).parse_args()
-    posthorn.serve("orders", [Order], strict=True)
+    posthorn.serve("orders", [Order])

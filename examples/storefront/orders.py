@@ -42,4 +42,4 @@ async def order(w: posthorn.WorkflowContext, sku: str, count: int) -> Receipt:
 
 if __name__ == "__main__":
     argparse.ArgumentParser(description=__doc__, epilog="POSTHORN_URL names the node.").parse_args()
-    posthorn.serve("orders", [order], strict=True)
+    posthorn.serve("orders", [order])

@@ -20,4 +20,4 @@ class Counter:
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)
-    posthorn.serve("shop", [Counter], strict=True)
+    posthorn.serve("shop", [Counter])

@@ -78,7 +78,7 @@ from room import Room
 from tokens import token_for
 
 if sys.argv[1:]:
-    sys.exit(posthorn.serve("chat", [Room, answer], strict=True))
+    sys.exit(posthorn.serve("chat", [Room, answer]))
 with posthorn.Client() as server, posthorn.Client(token=token_for(server, "anna")) as client:
     client.call(Room.say, "lobby", text="Hello")
     print(next(iter(client.watch(Room.latest, "lobby"))))
