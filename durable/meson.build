@@ -51,6 +51,7 @@ durable = static_library('durable',
   'handler/durable_actor_live.cpp', 'live/change_notices.cpp', 'live/live_hub.cpp',
   'live/poll_items.cpp', 'live/token_gate.cpp',
   'workflows/execution_checks.cpp', 'workflows/oversights.cpp', 'workflows/value_digest.cpp', 'encoding/exact_integers.cpp',
+  'turns/lent_messages.cpp', 'turns/parsed_message.cpp',
   workflow_capnp[1],
   override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=44'] : []),
   cpp_pch: small_pch['broker'], kwargs: durable_settings)

@@ -3,7 +3,8 @@
 //
 //   turn.map<Seat>("seats").put("A7", [](auto seat) { seat.setHolder("anna"); });
 //
-// Ownership   a map is valid until the turn ends. The values that it returns own their bytes.
+// Ownership   a map, and each reader, text or list of its values, is valid until the turn ends. See `page` for
+//             the one limit. A later change of the map does not change a value that was read.
 // Threads     the handler's.
 // Errors      a name of more than 32 bytes, or a key that is empty or has more than 200, throws `turn_error`.
 #pragma once
@@ -35,21 +36,29 @@ public:
 
   // Returns null if the map has no such key.
   [[nodiscard]] std::unique_ptr<answer_of<Value>> get(std::string_view key) const {
-    const auto found = raw_.map_get(name_, key);
-    return found ? std::make_unique<answer_of<Value>>(std::span<const std::byte>{*found}) : nullptr;
+    auto found = raw_.map_get(name_, key);
+    if (!found) return nullptr;
+    return std::make_unique<answer_of<Value>>(raw_.lent_values().keep(parse(std::move(*found))));
   }
-  // Returns up to `count_max` entries in the byte order of their keys, starting behind the key `after`.
+  // Returns up to `count_max` entries in the byte order of their keys, starting after the key `after`.
+  // The turn keeps the first 64 MiB of its pages. A later value lasts as long as its entry, or a reader from its `get`.
   [[nodiscard]] std::vector<entry> page(std::size_t count_max, std::string_view after = "") const {
     std::vector<entry> out;
-    for (auto& one : raw_.map_page(name_, after, count_max))
-      out.push_back(
-          {std::move(one.key), std::make_unique<answer_of<Value>>(std::span<const std::byte>{one.value})});
+    for (auto& one : raw_.map_page(name_, after, count_max)) {
+      auto value = parse(std::move(one.value));
+      raw_.lent_values().keep_scanned(value);
+      out.push_back({std::move(one.key), std::make_unique<answer_of<Value>>(std::move(value))});
+    }
     return out;
   }
   // The name of the map.
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
 
 private:
+  static std::shared_ptr<parsed_message> parse(std::vector<std::byte> flat) {
+    return parsed_message::checked(std::move(flat), capnp::Schema::from<Value>());
+  }
+
   const raw_turn& raw_;
   std::string name_;
 };

@@ -3,6 +3,7 @@
 
 #include "posthorn/standard.hpp"
 
+#include "durable/turns/parsed_message.hpp"
 #include "posthorn/turn.hpp"
 
 #include <memory>
@@ -11,8 +12,27 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn {
+
+// A reader that owns its bytes. A text, a list or a plain reader that it returns is valid only while it or a copy exists.
+template <class Message>
+class client_reply : public Message::Reader {
+public:
+  // Called by `answer_of` and the test nodes.
+  client_reply(typename Message::Reader reader, std::shared_ptr<parsed_message> owner)
+      : Message::Reader{reader}, owner_{std::move(owner)} {}
+
+  // Lets a variable move on to another reader, such as a part of its message. It keeps its bytes.
+  client_reply& operator=(const typename Message::Reader& other) {
+    static_cast<typename Message::Reader&>(*this) = other;
+    return *this;
+  }
+
+private:
+  std::shared_ptr<parsed_message> owner_;
+};
 
 // A decoded reply, which owns its bytes.
 template <class Message>
@@ -22,28 +42,18 @@ public:
   explicit answer_of(const envelope& message) : answer_of{message.body()} {}
   // The same, from the bytes of a body.
   explicit answer_of(std::span<const std::byte> flat)
-      : words_{detail::checked_words(flat, detail::name_of<Message>())},
-        reader_{words_, detail::without_limits()} {}
-  // Returns a reader that is valid for the lifetime of this object.
-  [[nodiscard]] typename Message::Reader operator*() { return reader_.getRoot<Message>(); }
+      : message_{parsed_message::checked(std::vector<std::byte>(flat.begin(), flat.end()),
+                                         capnp::Schema::from<Message>())} {}
+  // Called by a map.
+  explicit answer_of(std::shared_ptr<parsed_message> message) : message_{std::move(message)} {}
+
+  // Returns a reader that shares the bytes, so it may outlive this object.
+  [[nodiscard]] client_reply<Message> get() const { return {message_->reader.getRoot<Message>(), message_}; }
   // The same.
-  [[nodiscard]] typename Message::Reader get() { return reader_.getRoot<Message>(); }
+  [[nodiscard]] client_reply<Message> operator*() const { return get(); }
 
 private:
-  kj::Array<capnp::word> words_;
-  capnp::FlatArrayMessageReader reader_;
-};
-
-// A reader that owns its bytes. A text, a list or a plain reader that it returns is valid only while it or a copy exists.
-template <class Message>
-class client_reply : public Message::Reader {
-public:
-  // Called by the client.
-  explicit client_reply(std::shared_ptr<answer_of<Message>> owner)
-      : Message::Reader{owner->get()}, owner_{std::move(owner)} {}
-
-private:
-  std::shared_ptr<answer_of<Message>> owner_;
+  std::shared_ptr<parsed_message> message_;
 };
 
 namespace detail {

@@ -112,7 +112,7 @@ struct client_request {
       } else {
         try {
           const auto flat = std::as_bytes(std::span{*body});
-          promise->set_value(client_reply<Reply>{std::make_shared<answer_of<Reply>>(flat)});
+          promise->set_value(answer_of<Reply>{flat}.get());
         } catch (const unreadable_message& why) {
           promise->set_value(corrupted(why.what()));
         }

@@ -70,7 +70,7 @@ template <class Value>
   } else {
     const auto flat = output_struct_in(capnp::Schema::from<Value>(), *given.value);
     if (!flat) return flat.error();
-    out.value.emplace(std::make_shared<answer_of<Value>>(*flat));
+    out.value.emplace(answer_of<Value>{*flat}.get());
   }
   return out;
 }

@@ -174,7 +174,7 @@ public:
     for (const auto& one : plain->rows) {
       const auto flat = detail::flat_row(capnp::Schema::from<Row>(), one.row);
       if (!flat) return flat.error();
-      out.rows.push_back({one.id, one.sort, client_reply<Row>{std::make_shared<answer_of<Row>>(*flat)}});
+      out.rows.push_back({one.id, one.sort, answer_of<Row>{*flat}.get()});
     }
     return out;
   }
@@ -190,8 +190,7 @@ public:
     if (!line) return line.error();
     const auto flat = detail::flat_state(capnp::Schema::from<State>(), line->state);
     if (!flat) return flat.error();
-    return tagged_state<client_reply<State>>{client_reply<State>{std::make_shared<answer_of<State>>(*flat)},
-                                             line->version, line->tag};
+    return tagged_state<client_reply<State>>{answer_of<State>{*flat}.get(), line->version, line->tag};
   }
   // The same as JSON, also for a kind in another language. It is refused if JSON would lose something.
   [[nodiscard]] result<tagged_state<std::string>> get_json(std::string_view name) const;

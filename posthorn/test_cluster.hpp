@@ -22,6 +22,7 @@
 #include <chrono>
 #include <concepts>
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <utility>
 
@@ -32,9 +33,13 @@ template <class Answer>
 class test_reply : public test_outcome {
 public:
   // Called by the cluster.
-  explicit test_reply(test_outcome outcome) : test_outcome{std::move(outcome)} {}
+  test_reply(test_outcome outcome, std::shared_ptr<lent_messages> keeper)
+      : test_outcome{std::move(outcome)}, keeper_{std::move(keeper)} {}
   // Returns the reply. Throws `test_failure` unless the outcome is confirmed.
-  [[nodiscard]] read_struct<Answer> get() const { return read_struct<Answer>{reply().body()}; }
+  [[nodiscard]] read_struct<Answer> get() const { return read_struct<Answer>{reply().body(), keeper_.get()}; }
+
+private:
+  std::shared_ptr<lent_messages> keeper_;
 };
 
 // A node of a test cluster that is starting. A program adds its kinds to it.
@@ -86,9 +91,10 @@ public:
     template <class Question, class Answer, class Fill = detail::no_fields>
     test_reply<Answer> ask_later(std::string_view to, Fill&& fill = {},
                                  std::chrono::milliseconds within = std::chrono::seconds{5}) const {
-      return test_reply<Answer>{detail::with_message<Question>(fill, [&](const typed_message& m) {
+      auto outcome = detail::with_message<Question>(fill, [&](const typed_message& m) {
         return cluster_->ask_raw(node_, to, m, within, type_of<Answer>(), detail::name_of<Answer>());
-      })};
+      });
+      return {std::move(outcome), cluster_->lent_};
     }
     // Sends a request, and runs the cluster until the reply arrives. Throws for every other outcome.
     template <class Question, class Answer, class Fill = detail::no_fields>
@@ -204,7 +210,7 @@ public:
   template <class State>
   [[nodiscard]] read_struct<State> state(std::string_view name) {
     const auto bytes = stored(name);
-    return read_struct<State>{bytes};
+    return read_struct<State>{bytes, lent_.get()};
   }
 
 private:
@@ -217,6 +223,8 @@ private:
       return std::move(starting.parts_);
     };
   }
+
+  std::shared_ptr<lent_messages> lent_ = std::make_shared<lent_messages>();
 };
 
 }  // namespace posthorn

@@ -20,6 +20,7 @@
 #include "durable/testing/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/activity.hpp"
+#include "posthorn/answer.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/output_events.hpp"
 #include "posthorn/past_event.hpp"
@@ -43,13 +44,15 @@ public:
   // Reads the fields.
   using reader = typename Struct::Reader;
 
-  // If `bytes` is empty, the fields have the schema's defaults.
-  explicit read_struct(std::span<const std::byte> bytes)
-      : data_{std::make_shared<data>(bytes)},
-        reader_{bytes.empty() ? data_->builder.template initRoot<Struct>().asReader()
-                              : data_->message.template getRoot<Struct>()} {}
+  // If `bytes` is empty, the fields have the schema's defaults. `keeper` may be null.
+  explicit read_struct(std::span<const std::byte> bytes, lent_messages* keeper = nullptr) {
+    if (bytes.empty()) return;
+    message_ = std::make_shared<parsed_message>(std::vector<std::byte>(bytes.begin(), bytes.end()));
+    if (keeper != nullptr) message_ = keeper->keep(message_);
+    reader_ = message_->reader.getRoot<Struct>();
+  }
 
-  // Valid as long as this or a copy of it is.
+  // The reader and its texts and lists are valid as long as the test node or cluster, this object, or a copy of it.
   [[nodiscard]] reader get() const { return reader_; }
   // The same.
   [[nodiscard]] reader operator*() const { return reader_; }
@@ -57,15 +60,8 @@ public:
   [[nodiscard]] reader* operator->() { return &reader_; }
 
 private:
-  struct data {
-    explicit data(std::span<const std::byte> bytes)
-        : words{detail::aligned_words(bytes)}, message{words, detail::without_limits()} {}
-    kj::Array<capnp::word> words;
-    capnp::FlatArrayMessageReader message;
-    capnp::MallocMessageBuilder builder;
-  };
-  std::shared_ptr<data> data_;
-  reader reader_;
+  std::shared_ptr<parsed_message> message_;
+  reader reader_{};
 };
 
 class test_node;
@@ -101,7 +97,7 @@ public:
                          "), and has a message of type '" + readable_type(type.value_or("")) + "'"};
     }
     state_->messages.pop_front();
-    return read_struct<Message>{message->body()};
+    return read_struct<Message>{message->body(), &state_->taken};
   }
   // The same, and calls `check(Message::Reader)`. If `check` returns a bool, false fails the test.
   template <class Message, class Check>
@@ -204,7 +200,7 @@ public:
       throw test_failure{"'" + std::string{to} + "' replied with a message of type '" +
                          readable_type(type.value_or("")) + "', not " + detail::name_of<Answer>()};
     }
-    return read_struct<Answer>{answer->body()};
+    return read_struct<Answer>{answer->body(), &lent_};
   }
 
   // Like `send`, with an address.
@@ -250,8 +246,8 @@ public:
   template <class State>
   [[nodiscard]] read_struct<State> state(std::string_view name) {
     const auto found = stored(name);
-    return read_struct<State>{found ? std::span<const std::byte>{found->state}
-                                    : std::span<const std::byte>{}};
+    return read_struct<State>{found ? std::span<const std::byte>{found->state} : std::span<const std::byte>{},
+                              &lent_};
   }
   // The same with an address.
   template <class State, class Handle>
@@ -288,6 +284,8 @@ public:
 private:
   friend class test_probe;
   friend class run_calls<test_node>;
+
+  lent_messages lent_;
 };
 
 template <class Message, class Fill>

@@ -2,7 +2,6 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "durable/encoding/message_tree.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/json_bodies.hpp"
 
@@ -40,14 +39,6 @@ kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes) {
 }
 
 std::string name_of(capnp::StructSchema schema) { return struct_name(schema); }
-
-kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std::string& type) {
-  auto words = aligned_words(bytes);
-  if (const auto checked = check_tree(bytes_of(words)); !checked) {
-    throw unreadable_message{"the message of type '" + type + "' " + checked.error().text};
-  }
-  return words;
-}
 
 std::string encode_json(capnp::StructSchema schema, capnp::MessageBuilder& message) {
   return json_body_of(schema, bytes_of(capnp::messageToFlatArray(message)));

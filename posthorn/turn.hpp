@@ -129,9 +129,6 @@ template <class Message>
   return detail::name_of(capnp::Schema::from<Message>());
 }
 
-// Validates and copies an untrusted message. Throws if it is not safe to read without limits.
-kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std::string& type);
-
 // Copies the root of a flat message into `to`. If `stored` is empty, the root gets its defaults.
 template <class Struct>
 void load_root(capnp::MessageBuilder& to, std::span<const std::byte> stored) {

@@ -95,8 +95,7 @@ public:
     const auto given = raw_.next(within);
     if (!given) return given.error();
     watch_update<Reply> out{std::nullopt, given->is_stale, given->is_last};
-    if (given->flat)
-      out.value.emplace(std::make_shared<answer_of<Reply>>(std::as_bytes(std::span{*given->flat})));
+    if (given->flat) out.value.emplace(answer_of<Reply>{std::as_bytes(std::span{*given->flat})}.get());
     return out;
   }
 

@@ -12,6 +12,7 @@
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/router_definition.hpp"
 #include "durable/state/history_event.hpp"
+#include "durable/turns/lent_messages.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/calling_user.hpp"
 #include "persist/tables/actor_state.hpp"
@@ -82,6 +83,7 @@ private:
 struct probe_state {
   std::string name;
   std::deque<envelope_ptr> messages;
+  lent_messages taken{};
 };
 
 // A node in virtual time, for messages without types; posthorn/testing.hpp adds them.

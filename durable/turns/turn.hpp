@@ -19,6 +19,7 @@
 #include "durable/kinds/actor_kind.hpp"
 #include "durable/kinds/call_options.hpp"
 #include "durable/turns/failures.hpp"
+#include "durable/turns/lent_messages.hpp"
 #include "mailbox/message/calling_user.hpp"
 #include "mailbox/message/reply_address.hpp"
 #include "mailbox/queue/delivery.hpp"
@@ -254,6 +255,8 @@ public:
   virtual void map_put(std::string_view map, std::string_view key, const typed_message& value) = 0;
   virtual void map_erase(std::string_view map, std::string_view key) = 0;
   virtual void map_clear(std::string_view map) = 0;
+  // The values of maps that the handler has got. They last as long as the turn.
+  [[nodiscard]] lent_messages& lent_values() const noexcept { return lent_values_; }
 
   // Appends a JSON value to one of the kind's outputs.
   void write_raw(std::string_view output, std::string_view json);
@@ -371,6 +374,7 @@ private:
   std::vector<std::string> asked_;
   std::vector<event> events_;
   std::vector<run_event> run_events_;
+  mutable lent_messages lent_values_;
   bool retries_stopped_ = false;
   mutable bool has_read_user_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
