@@ -23,6 +23,7 @@ base = static_library('base',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'program_hash.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
   'password_text.cpp', 'pem_file.cpp', 'secret_file.cpp', 'typed_text.cpp', 'url.cpp', 'utf8.cpp',
   'cipher.cpp', 'key_ring.cpp', 'key_sources.cpp', 'master_keys.cpp', 'secret.cpp', 'secret_key.cpp', 'wrapped_key.cpp',
+  'type_trailer.cpp',
   include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep, capnp_dep, backtrace_dep],
   cpp_args: backtrace_args, override_options: hot_code)
 base_dep = declare_dependency(link_with: base, include_directories: root_inc,

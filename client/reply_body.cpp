@@ -1,6 +1,7 @@
 #include "client/reply_body.hpp"
 
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/json_bodies.hpp"
@@ -20,7 +21,12 @@ result<std::string> body_of_reply(const result<item>& reply, const std::string& 
   if (!reply) return reply.error();
   const fields given{*reply};
   const auto type = given.text_or("type", requests::done_type);
-  if (!schema) return type == requests::done_type ? "null" : client_text_of(given.body("body"));
+  if (!schema && type == requests::done_type) return std::string{"null"};
+  if (!schema) {
+    auto text = client_text_of(given.body("body"));
+    if (!given.has("contentType")) text.resize(without_type_trailer(text).size());
+    return text;
+  }
   const auto name = struct_name(*schema);
   const bool is_flat = type == type_text(schema->getProto().getId());
   if (type == requests::done_type)

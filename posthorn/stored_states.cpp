@@ -7,6 +7,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/saved_text.hpp"
+#include "base/type_trailer.hpp"
 #include "client/saved_stream.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
@@ -348,7 +349,7 @@ result<tagged_state<std::string>> stored_states::get_json(std::string_view name)
   if (!line) return line.error();
   if (line->state_type)
     return refused("the state of " + in_quotes(name) + " has no form in JSON: get it with its struct");
-  out->state = std::move(line->state);
+  out->state = without_type_trailer(line->state);
   return out;
 }
 

@@ -4,6 +4,7 @@
 #include "base/base64.hpp"
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
+#include "base/type_trailer.hpp"
 #include "cli/states/line_reader.hpp"
 #include "cli/states/state_text.hpp"
 
@@ -37,8 +38,9 @@ result<void> actor_messages::append(const std::string& queue, const std::vector<
     if (!body) return body.error();
     to +=
         (to.empty() ? R"({"type":)" : R"(,{"type":)") + json_text(boost::json::value(json_of_text(one.type)));
+    const auto types = types_in_trailer(*body);
     to += one.may_be_json && is_valid_json(*body, state_depth_max)
-              ? R"(,"body":)" + compact_json(*body) + '}'
+              ? R"(,"body":)" + compact_json(*body) + (types ? R"(,"types":)" + *types : "") + '}'
               : R"(,"bytes":")" + base64_of(*body) + "\"}";
     if (to.size() > line_reader::size_max) break;
   }

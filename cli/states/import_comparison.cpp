@@ -60,7 +60,12 @@ private:
          {"version", "state", "stateBytes", "maps", "mapBytes", "reminders", "messages"}) {
       if (wanted.contains(field)) found.compare(field, stored[field], wanted[field]);
     }
-    if (wanted.contains("maps")) found.compare("mapBytes", stored["mapBytes"], "");
+    if (wanted.contains("maps")) {
+      found.compare("mapBytes", stored["mapBytes"], "");
+      found.compare("mapTypes", stored["mapTypes"], wanted["mapTypes"]);
+    }
+    if (wanted.contains("types") || !wanted.contains("ifTag"))
+      found.compare("types", stored["types"], wanted["types"] == "null" ? "" : wanted["types"]);
     ++(found.empty() ? same_count_ : changed_count_);
     if (!found.empty()) show(actor->first, found.text());
   }

@@ -1,6 +1,7 @@
 // The part of a durable actor that imports, migrates and republishes its state. These commands pass its mailbox.
 #include "base/exception_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "durable/handler/actor_handler.hpp"
@@ -12,6 +13,7 @@
 #include "persist/lmdb/keys.hpp"
 
 #include <array>
+#include <utility>
 
 namespace posthorn {
 
@@ -47,6 +49,15 @@ void replace_maps_and_reminders(const actor_line& line, raw_turn& turn) {
     one.cron.empty() ? turn.remind_at_raw(one.name, one.at, message, std::chrono::milliseconds{one.every})
                      : turn.schedule_raw(one.name, one.cron, message);
   }
+}
+
+// It changes the candidate only once, although a command comes again after it has waited for its worker.
+void keep_stored_types(state_change& change, std::string_view stored) {
+  const auto trailer = as_key(stored.substr(without_type_trailer(stored).size()));
+  if (!std::exchange(change.line.keeps_types, false) || trailer.empty()) return;
+  auto next = *change.candidate;
+  next.state.insert(next.state.end(), trailer.begin(), trailer.end());
+  change.candidate = std::make_shared<const actor_state>(std::move(next));
 }
 
 void check_ignored_fields(const std::vector<std::string>& fields) {
@@ -123,6 +134,7 @@ message_handler::answer actor_handler::put_state(const request& asked) {
       state_.schema_version != kind_->schema_version)
     return of(verdict::failed, "its stored state has the version " + std::to_string(state_.schema_version) +
                                    ", which is not the kind's: say which 'version' the new state has");
+  if (kind_->reads_only_json()) keep_stored_types(change, as_text(state_.state));
   auto next = *change.candidate;
   if (remote_) {
     if (const auto checked = remote_->prepare_check(change.candidate); checked.is != worker_is_ready)

@@ -74,7 +74,10 @@ void peek_at_output(node_context& node, const control_call& call, const completi
     const auto body = answer->reply ? answer->reply->body() : std::span<const std::byte>{};
     const auto text =
         body.empty() ? "[]" : std::string_view{reinterpret_cast<const char*>(body.data()), body.size()};
-    done({{{"events", parse_json(text).value}}});
+    control::call_outcome out{{{"events", parse_json(text).value}}};
+    // Parsing drops the type trailers of the values.
+    if (text.find('\t') != text.npos) out.value["text"] = json_of_text(text);
+    done(std::move(out));
   });
 }
 

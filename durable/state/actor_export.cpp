@@ -3,6 +3,7 @@
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/key_ring.hpp"
+#include "base/type_trailer.hpp"
 #include "base/url.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -37,6 +38,34 @@ std::string on_one_line(std::string_view json) {
   return out;
 }
 
+std::string json_in_line(std::span<const std::byte> body) {
+  return on_one_line(without_type_trailer(as_text(body)));
+}
+
+std::string types_field(std::span<const std::byte> body) {
+  const auto types = types_in_trailer(as_text(body));
+  return types ? R"(,"types":)" + *types : "";
+}
+
+// Writes the values of several maps as one object. The entries of each map must come together.
+class maps_object {
+public:
+  // All three are JSON.
+  void add(const std::string& map, const std::string& key, const std::string& value) {
+    text_ += map == open_map_ ? "," : (text_.empty() ? "{" : "},") + map + ":{";
+    text_ += key + ':' + value;
+    open_map_ = map;
+  }
+  [[nodiscard]] std::size_t size() const noexcept { return text_.size(); }
+  // Returns an empty string if there are no entries.
+  [[nodiscard]] std::string as_field(const std::string& name) const {
+    return text_.empty() ? "" : ",\"" + name + "\":" + text_ + "}}";
+  }
+
+private:
+  std::string text_, open_map_;
+};
+
 error too_large_for_line() { return refused("its line would exceed 3 MiB"); }
 
 // This also compares the fields that the schema lacks.
@@ -54,7 +83,7 @@ bool is_same_message(const std::vector<std::byte>& a, const std::vector<std::byt
 
 // Returns nullopt if JSON would lose something.
 std::optional<std::string> state_as_json(const actor_state& stored, const actor_kind* kind) try {
-  if (stored.type == json_state_type) return stored.state.empty() ? "{}" : on_one_line(as_text(stored.state));
+  if (stored.type == json_state_type) return stored.state.empty() ? "{}" : json_in_line(stored.state);
   if (kind == nullptr || !kind->parse_state || stored.type != kind->state_type) return std::nullopt;
   const auto text = kind->print_state(stored.state);
   if (!stored.state.empty() && !is_same_message(stored.state, kind->parse_state(as_key(text))))
@@ -69,7 +98,8 @@ std::string state_fields(std::string_view name, const actor_state& stored, const
   // No migration applies to an actor without a state.
   if (!stored.state.empty()) out += R"(,"version":)" + std::to_string(stored.schema_version);
   out += R"(,"tag":")" + tag_text(tag_of(stored)) + '"';
-  if (const auto json = state_as_json(stored, kind)) return out + R"(,"state":)" + *json;
+  if (const auto json = state_as_json(stored, kind))
+    return out + R"(,"state":)" + *json + (stored.type == json_state_type ? types_field(stored.state) : "");
   return out + R"(,"stateType":")" + schema_id_text(stored.type) + R"(","stateBytes":)" +
          base64_string(stored.state);
 }
@@ -118,24 +148,24 @@ result<std::string> map_field(const store& from, const std::string& path, bool i
   };
   const auto prefixes = map_prefixes(from, path);
   if (!prefixes) return prefixes.error();
-  std::string out, open_map;
+  maps_object values, types;
   for (const auto& prefix : *prefixes) {
-    const auto map = prefix.substr(1, prefix.size() - 2);
+    const auto map = key_text(prefix.substr(1, prefix.size() - 2));
     for (auto next = prefix; !next.empty();) {
       const auto page = read_map_page(from, path, prefix, next, at_once_max);
       if (!page) return page.error();
       for (const auto& [key, value] : *page) {
-        out += map == open_map ? "," : (out.empty() ? "" : "},") + key_text(map) + ":{";
-        out += key_text(key.substr(prefix.size())) + ':' +
-               (is_json ? on_one_line(as_text(value)) : base64_string(value));
-        open_map = map;
-        if (out.size() > actor_line::size_max) return too_large_for_line();
+        const auto name = key_text(key.substr(prefix.size()));
+        values.add(map, name, is_json ? json_in_line(value) : base64_string(value));
+        if (const auto own = is_json ? types_in_trailer(as_text(value)) : std::nullopt)
+          types.add(map, name, *own);
+        if (values.size() + types.size() > actor_line::size_max) return too_large_for_line();
       }
       next = page->size() == at_once_max ? page->back().key + '\0' : "";
     }
   }
-  if (out.empty()) return std::string{R"(,"maps":{})"};
-  return (is_json ? R"(,"maps":{)" : R"(,"mapBytes":{)") + out + "}}";
+  if (values.size() == 0) return std::string{R"(,"maps":{})"};
+  return values.as_field(is_json ? "maps" : "mapBytes") + types.as_field("mapTypes");
 }
 
 std::string reminder_text(const timer_record& timer, const export_options& options) {
@@ -143,7 +173,7 @@ std::string reminder_text(const timer_record& timer, const export_options& optio
   auto out = R"({"name":)" + json_string(timer.name) + R"(,"type":)" +
              json_string(text_property(message.properties(), property::type).value_or(""));
   out += text_property(message.properties(), property::content_type) == "application/json"
-             ? R"(,"body":)" + on_one_line(as_text(message.body()))
+             ? R"(,"body":)" + json_in_line(message.body()) + types_field(message.body())
              : R"(,"bytes":)" + base64_string(message.body());
   const auto headers = decode_table(headers_of(message.properties()));
   if (const auto* const cron = headers ? headers->find(schedule_header) : nullptr)
@@ -173,7 +203,7 @@ result<std::string> reminder_field(const store& from, const actor_state& stored,
 result<void> check_exportable(const store& from, const actor_state& stored) {
   if (stored.type == capnp::typeId<stored_workflow::Run>())
     return refused("it is the run of a workflow: use `posthorn workflows export`");
-  if (stored.state.size() > actor_line::size_max) return too_large_for_line();
+  if (without_type_trailer(as_text(stored.state)).size() > actor_line::size_max) return too_large_for_line();
   if (stored.type == json_state_type) return {};
   const auto events = from.read_history(stored.path, 0, 1);
   if (!events) return events.error();

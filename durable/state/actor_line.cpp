@@ -7,6 +7,7 @@
 #include "base/json_parse.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "base/url.hpp"
 #include "durable/encoding/message_tree.hpp"
 
@@ -72,6 +73,17 @@ public:
     if (!elements) fail(name, "must be an array");
     return std::move(*elements);
   }
+  // Returns an empty string if the field is missing or null.
+  [[nodiscard]] std::string type_trailer(std::string_view name) const {
+    // The trailer has eight times this size, and must fit into a body beside its value.
+    constexpr std::size_t types_size_max = std::size_t{1} << 20U;
+    if (!has(name) || json(name) == "null") return {};
+    const auto types = json(name);
+    if (!types.starts_with('{') || types.size() > types_size_max ||
+        !is_valid_json(types, type_trailer_depth_max))
+      fail(name, "must be null, or an object of at most 1 MiB and 500 levels");
+    return type_trailer_of(types);
+  }
   void forbid_both(std::string_view a, std::string_view b) const {
     if (has(a) && has(b)) fail(a, "excludes " + quoted_part(b));
   }
@@ -86,12 +98,15 @@ private:
 
 actor_line::message message_in_line(const line_object& from) {
   from.forbid_both("body", "bytes");
+  from.forbid_both("types", "bytes");
   if (from.has("bytes")) return {from.text("type"), from.bytes("bytes"), body_format::capnp};
-  return {from.text("type"), std::string{from.has("body") ? from.json("body") : "{}"}};
+  return {from.text("type"),
+          std::string{from.has("body") ? from.json("body") : "{}"} + from.type_trailer("types")};
 }
 
 actor_line::reminder reminder_in_line(std::string_view json) {
-  const line_object from{json, "a reminder", {"name", "type", "body", "bytes", "at", "every", "cron"}};
+  const line_object from{
+      json, "a reminder", {"name", "type", "body", "types", "bytes", "at", "every", "cron"}};
   from.forbid_both("cron", "every");
   from.forbid_both("cron", "at");
   actor_line::reminder out{from.text("name"), message_in_line(from)};
@@ -101,7 +116,8 @@ actor_line::reminder reminder_in_line(std::string_view json) {
   return out;
 }
 
-std::vector<actor_line::map_entry> maps_in_line(const line_object& maps, body_format format) {
+std::vector<actor_line::map_entry> maps_in_line(const line_object& maps, const line_object& types,
+                                                body_format format) {
   const auto decoded = [format](const std::string& name) {
     auto out = format == body_format::json ? std::optional{name} : percent_decode(name);
     if (!out) throw invalid_line{quoted_part(name) + " in 'mapBytes' is not percent-encoded"};
@@ -110,9 +126,12 @@ std::vector<actor_line::map_entry> maps_in_line(const line_object& maps, body_fo
   std::vector<actor_line::map_entry> out;
   for (const auto& [name, json] : maps.all()) {
     const line_object entries{json, "the map " + quoted_part(name)};
+    const line_object own_types{types.has(name) ? types.json(name) : "{}",
+                                quoted_part(name) + " in 'mapTypes'"};
     for (const auto& [key, value] : entries.all())
       out.push_back({decoded(name), decoded(key),
-                     format == body_format::json ? std::string{value} : entries.bytes(key)});
+                     format == body_format::json ? std::string{value} + own_types.type_trailer(key)
+                                                 : entries.bytes(key)});
   }
   return out;
 }
@@ -120,9 +139,11 @@ std::vector<actor_line::map_entry> maps_in_line(const line_object& maps, body_fo
 void read_state_of_line(const line_object& from, actor_line& to) {
   from.forbid_both("state", "stateBytes");
   from.forbid_both("state", "stateType");
+  from.forbid_both("types", "stateBytes");
   if (from.has("version")) to.version = static_cast<std::uint64_t>(from.number("version"));
   if (!from.has("stateBytes")) {
-    to.state = from.json("state");
+    to.state = std::string{from.json("state")} + from.type_trailer("types");
+    to.keeps_types = from.has("ifTag") && !from.has("types");
     return;
   }
   to.state = from.bytes("stateBytes");
@@ -144,22 +165,23 @@ result<actor_line> actor_line::read(std::string_view text) try {
   }
   const line_object from{text,
                          "the line",
-                         {"actor", "version", "tag", "ifTag", "state", "stateBytes", "stateType", "maps",
-                          "mapBytes", "reminders", "messages"}};
+                         {"actor", "version", "tag", "ifTag", "state", "types", "stateBytes", "stateType",
+                          "maps", "mapTypes", "mapBytes", "reminders", "messages"}};
   actor_line out{name_from_json(from.text("actor"))};
   read_state_of_line(from, out);
   if (from.has("ifTag")) out.if_tag = from.text("ifTag");
   from.forbid_both("maps", "mapBytes");
+  const line_object map_types{from.has("mapTypes") ? from.json("mapTypes") : "{}", "'mapTypes'"};
   if (from.has("mapBytes")) out.map_format = body_format::capnp;
   if (const char* const name = from.has("mapBytes") ? "mapBytes" : "maps"; from.has(name))
-    out.maps = maps_in_line({from.json(name), in_quotes(name)}, out.map_format);
+    out.maps = maps_in_line({from.json(name), in_quotes(name)}, map_types, out.map_format);
   if (from.has("reminders")) {
     auto& all = out.reminders.emplace();
     for (const auto one : from.array("reminders")) all.push_back(reminder_in_line(one));
   }
   if (!from.has("messages")) return out;
   for (const auto one : from.array("messages"))
-    out.messages.push_back(message_in_line({one, "a message", {"type", "body", "bytes"}}));
+    out.messages.push_back(message_in_line({one, "a message", {"type", "body", "types", "bytes"}}));
   return out;
 } catch (const invalid_line& why) {
   return refused(why.what());

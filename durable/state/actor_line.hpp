@@ -37,13 +37,14 @@ struct actor_line {
 
   std::string actor{};
   std::optional<std::uint64_t> version{};
-  std::string state{};
+  std::string state{};  // Like the bodies and the values of maps, it has its types as a trailer.
   std::optional<std::uint64_t> state_type{};  // If it is set, the state is a flat message and not JSON.
   std::optional<std::string> if_tag{};
   std::optional<std::vector<map_entry>> maps{};
   body_format map_format = body_format::json;
   std::optional<std::vector<reminder>> reminders{};
   std::vector<message> messages{};
+  bool keeps_types = false;  // The line is an edit without types, so the state gets those of the stored one.
 
   [[nodiscard]] static result<actor_line> read(std::string_view text);
 };

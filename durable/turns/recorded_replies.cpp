@@ -1,5 +1,6 @@
 #include "durable/turns/recorded_replies.hpp"
 
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
@@ -35,6 +36,11 @@ std::string_view chars_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+std::uint64_t hash_of_request(const envelope& request, std::string_view body) {
+  const auto type = text_property(request.properties(), property::type).value_or("");
+  return (lasting_hash(type) * 31 + lasting_hash(body)) | 1U;
+}
+
 // A record from before encryption was enabled stays under its clear key.
 std::string stored_reply_key(const actor_entries& entries, std::string_view key) {
   auto hash = entries.hashed_key(key);
@@ -52,8 +58,13 @@ recorded_reply recorded_reply::of(const recent_replies::reply& line) {
 }
 
 std::uint64_t recorded_reply::hash_of(const envelope& request) {
-  const auto type = text_property(request.properties(), property::type).value_or("");
-  return (lasting_hash(type) * 31 + lasting_hash(chars_of(request.body()))) | 1U;
+  return hash_of_request(request, chars_of(request.body()));
+}
+
+// The first request may have come over HTTP or from an older SDK, and so without a type trailer.
+bool recorded_reply::conflicts_with(const envelope& next) const {
+  return request != 0 && request != hash_of(next) &&
+         request != hash_of_request(next, without_type_trailer(chars_of(next.body())));
 }
 
 void recorded_reply::set_reply(const envelope& reply) {

@@ -33,9 +33,7 @@ struct recorded_reply {
 
   [[nodiscard]] static recorded_reply of(const recent_replies::reply& line);
   [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
-  [[nodiscard]] bool conflicts_with(const envelope& next) const {
-    return request != 0 && request != hash_of(next);
-  }
+  [[nodiscard]] bool conflicts_with(const envelope& next) const;
   void set_reply(const envelope& reply);
   // Beyond `waiting_max`, the caller who came first is dropped.
   void add_waiting(reply_address caller);

@@ -3,6 +3,7 @@
 #include "base/json_members.hpp"
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/equal_values.hpp"
 #include "durable/encoding/flat_records.hpp"
@@ -26,7 +27,7 @@ id_reuse reuse_named(std::string_view name) {
   throw unreadable_message{"the policy for a reused id must be join, refuse or new"};
 }
 
-// Returns the texts of the named fields. That of a missing one is empty.
+// Returns the texts of the named fields, with their type trailers. That of a missing one is empty.
 template <std::size_t Count>
 std::array<std::string_view, Count> start_fields(std::string_view object,
                                                  const std::array<std::string_view, Count>& names) {
@@ -38,7 +39,7 @@ std::array<std::string_view, Count> start_fields(std::string_view object,
     const auto index = static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
     if (index == Count)
       throw unreadable_message{"a start has no field " + in_quotes(cut_between_characters(name, 100))};
-    out[index] = text;
+    out[index] = with_following_trailer(object, text);
   }
   return out;
 }

@@ -3,6 +3,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "base/stack_trace.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/publishing/hidden_failures.hpp"
@@ -160,7 +161,8 @@ http::typed_json in_words(const node_context& node, const actor_kind* kind, cons
   const auto body = message->body();
   if (text_property(message->properties(), property::content_type) != "application/json")
     return in_words(node, kind, type, body);
-  http::typed_json out{type, {reinterpret_cast<const char*>(body.data()), body.size()}};
+  const auto text = without_type_trailer({reinterpret_cast<const char*>(body.data()), body.size()});
+  http::typed_json out{type, std::string{text}};
   if (has_hidden_failure(*message)) {
     out.json_for_user = [&node, message](const user& who, const vhost_permissions& may) {
       return in_words(node, nullptr, show_failure(node, message, &who, may)).json;

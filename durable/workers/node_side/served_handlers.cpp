@@ -2,6 +2,7 @@
 
 #include "access/service_schemas.hpp"
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
@@ -96,7 +97,8 @@ void set_json_state(actor_kind& kind) {
   kind.state_format = kind.changes.format = body_format::json;
   kind.changes.type = kind.name;
   kind.print_state = [](std::span<const std::byte> state) {
-    return state.empty() ? "{}" : std::string{reinterpret_cast<const char*>(state.data()), state.size()};
+    const std::string_view text{reinterpret_cast<const char*>(state.data()), state.size()};
+    return text.empty() ? "{}" : std::string{without_type_trailer(text)};
   };
   kind.journal.same_state = [](auto a, auto b) { return std::ranges::equal(a, b); };
 }

@@ -4,6 +4,7 @@
 #include "access/service_rights.hpp"
 #include "base/json_members.hpp"
 #include "base/readable_text.hpp"
+#include "base/type_trailer.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/live/live_hub.hpp"
 #include "management/api/core/handlers.hpp"
@@ -166,7 +167,9 @@ private:
       const auto rest = event.substr(event.find(before_cursor) + before_cursor.size());
       poll_.after = rest.substr(0, rest.find('"'));
       out.is_last = event.starts_with(R"({"type":"end")");
-      out.text += sent_event({}, out.is_last ? end_id : std::string_view{poll_.after}, event);
+      // The value is the last field.
+      const auto plain = std::string{without_type_trailer(event.substr(0, event.size() - 1))} + '}';
+      out.text += sent_event({}, out.is_last ? end_id : std::string_view{poll_.after}, plain);
     }
     return out;
   }
