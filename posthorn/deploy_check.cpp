@@ -367,7 +367,7 @@ std::string deploy_report::text() const {
   std::string out;
   const auto add_line = [&out](const std::string& line) { out += one_line(line) + '\n'; };
   for (const auto& one : stopping) add_line(one.run + " would stop: " + one.reason);
-  for (const auto& one : warnings) add_line(one.run + " may give a wrong result: " + one.reason);
+  for (const auto& one : warnings) add_line(one.run + " would go on, but " + one.reason);
   for (const auto& one : unchecked) add_line(one.run + " was not checked: " + one.reason);
   for (const auto& [workflow, guards] : versions) {
     for (const auto& [change, counts] : guards) {

@@ -57,7 +57,7 @@ struct deploy_report {
   std::string failure{};             // the reason if the check could not be completed
   // The keys are the workflow and the name of the guard.
   std::map<std::string, std::map<std::string, version_counts>> versions{};
-  std::vector<finding> warnings{};  // the runs that may give a wrong result, but would not stop for that
+  std::vector<finding> warnings{};  // the runs that would go on, although the code differs from their past
   state_check_report states{};      // It is empty after a check of runs alone.
   bool has_runs = true;             // It is false after a check of states alone.
 

@@ -14,11 +14,10 @@ inline posthorn::flow<> first_step(posthorn::workflow& w, std::string how, std::
   if (how == "send") w.send<Add>(to);
   if (how == "publish") w.publish<Add>(to, "key");
   if (how == "on_failure") w.on_failure<Add>(to);
-  const auto ask = w.ask<Add, Tally>(to, std::chrono::hours{1}), call = w.call<Add, Tally>(to),
-             child = w.child<Add, Tally>(to);
-  if (how == "ask") co_await ask;
-  if (how == "call") co_await call;
-  if (how == "child") co_await child;
+  if (how == "ask") co_await w.ask<Add, Tally>(to, std::chrono::hours{1});
+  if (how == "call") co_await w.call<Add, Tally>(to);
+  if (how == "child") co_await w.child<Add, Tally>(to);
+  if (how == "forget") (void)w.child<Add, Tally>(to);
 }
 
 inline posthorn::flow<Tally> trip(posthorn::workflow& w, Pass::Reader pass) {
@@ -51,20 +50,10 @@ inline posthorn::flow<Tally> relay(posthorn::workflow& w, Pass::Reader pass) {
   co_return w.continue_as_new<Pass>();
 }
 
-// Only a destructor releases its lock.
-inline posthorn::flow<> visit(posthorn::workflow& w, Pass::Reader) {
-  struct lock {
-    ~lock() { of.send<Add>("toll"); }
-    posthorn::workflow& of;
-  } const held{w};
-  co_await w.sleep(std::chrono::hours{1});
-}
-
 inline posthorn::service service() {
   return posthorn::service("trips").shards(2).with(
       posthorn::workflow_kind<Pass, Tally>("trip", trip).update<Hold, Tally>().query<Look, Tally>(),
       posthorn::workflow_kind<Pass, Tally>("relay", relay).query<Look, Tally>(),
-      posthorn::workflow_kind<Pass>("visit", visit),
       posthorn::activity<Add, Tally>(
           "toll", [](posthorn::activity_call&, Add::Reader, Tally::Builder out) { out.setCount(1); }));
 }

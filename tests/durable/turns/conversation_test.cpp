@@ -135,8 +135,8 @@ TEST_CASE("no deadline follows an answer that has become a dead letter", "[ask]"
   CHECK(asker.late == 0);
 }
 
-TEST_CASE("a write after forget is refused or warned of", "[strict][in-process]") {
-  const bool is_strict = GENERATE(false, true), is_late = GENERATE(false, true);
+TEST_CASE("a write after forget fails the turn", "[in-process]") {
+  const bool is_late = GENERATE(false, true);
   const auto kind =
       durable<bank::Account>("account").on<bank::Deposit>([is_late](turn<bank::Account>& t, auto) {
         t.state().setBalance(1);
@@ -144,14 +144,14 @@ TEST_CASE("a write after forget is refused or warned of", "[strict][in-process]"
         t.state().setBalance(is_late ? 2 : 1);
       });
   test_node node;
-  node.add(service("bank").strict(is_strict).with(kind));
+  node.add(service("bank").with(kind));
   (void)node.send<bank::Deposit>("account/anna");
   node.advance(1s);
   std::vector<problem_kind> found, expected;
   for (const auto& one : node.broker().problems()) {
     if (one.reason.find("after turn.forget()") != std::string::npos) found.push_back(one.what);
   }
-  if (is_late) expected.push_back(is_strict ? problem_kind::failing : problem_kind::unsafe_code);
+  if (is_late) expected.push_back(problem_kind::failing);
   CHECK(found == expected);
 }
 

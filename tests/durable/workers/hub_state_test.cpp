@@ -2,6 +2,7 @@
 #include "durable/workers/dispatcher/hub_state.hpp"
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include "base/random.hpp"
 #include "broker/interfaces/journal.hpp"
@@ -233,16 +234,34 @@ TEST_CASE_METHOD(hubs, "a task that never ends times out, and then loses its cre
 }
 
 TEST_CASE_METHOD(hubs, "the warnings of a worker are problems until it leaves", "[hub]") {
+  const bool has_stalled = GENERATE(false, true);
   attach(1, 1);
   for (int n = 0; n < 100; ++n) {
     const item warning{.head = {{"t", "warning"},
+                                {"problem", has_stalled ? "stalled_run" : "unread_signal"},
                                 {"kind", "bill"},
                                 {"text", std::to_string(n) + " is wrong\n    at a.ts:3"}}};
     REQUIRE(nodes[0].pool.receive(1, {warning}).has_value());
   }
-  CHECK(problems() == "the code of 'bill' may give a wrong result: 0 is wrong at a.ts:3");
-  CHECK(nodes[0].pool.warnings().size() == 32);
+  const std::string what = has_stalled ? "has stalled" : "has not read a message";
+  CHECK(problems() == "a run of 'bill' " + what + ": 0 is wrong at a.ts:3");
+  REQUIRE(nodes[0].pool.warnings().size() == 32);
+  CHECK(nodes[0].pool.warnings()[0].what ==
+        (has_stalled ? problem_kind::stalled_run : problem_kind::unread_signal));
+  CHECK(nodes[0].out.deferrable.warnings.empty());
   detach(1);
+  CHECK(problems() == "");
+}
+
+TEST_CASE_METHOD(hubs, "a warning without a known problem is only logged", "[hub]") {
+  attach(1, 1);
+  for (int n = 0; n < 100; ++n) {
+    item warning{.head = {{"t", "warning"}, {"kind", "bill"}, {"text", "it is wrong"}}};
+    if (n % 2 == 1) warning.head["problem"] = "journal";
+    REQUIRE(nodes[0].pool.receive(1, {warning}).has_value());
+  }
+  const std::vector<std::string> lines(32, "a worker warns of the code of 'bill': it is wrong");
+  CHECK(nodes[0].out.deferrable.warnings == lines);
   CHECK(problems() == "");
 }
 

@@ -1,4 +1,4 @@
-// Generated workflows give the same result through outages, and a strict one never gets another past.
+// Generated workflows give the same result through outages, and never get another past.
 #include "base/random.hpp"
 #include "broker/broker.hpp"
 #include "durable/turns/turn.hpp"
@@ -79,12 +79,11 @@ struct placement : simulated_worker::mode {
 };
 
 struct trial : placement, world {
-  trial(std::uint64_t seed, bool is_in_worker, bool has_faults, bool is_strict = true)
+  trial(std::uint64_t seed, bool is_in_worker, bool has_faults)
       : placement{is_in_worker}, events{seed}, faults{~seed}, release{events} {
     if (has_faults) cached_runs_max = faults.below(2);
     const auto body = [this](workflow& w, Deposit::Reader) { return interpret(w, release, reached); };
-    node.add(
-        workflow_kind<Deposit, Balance>("run", body).strict(is_strict).idle_after(has_faults ? 10ms : 1h));
+    node.add(workflow_kind<Deposit, Balance>("run", body).idle_after(has_faults ? 10ms : 1h));
     start();
   }
 
@@ -127,9 +126,16 @@ TEST_CASE("a generated workflow has the same result through evictions, restarts 
   CHECK(finds_defect);
 }
 
+void drop_digests(workers::item& next) {
+  if (auto* const entries = next.head.if_contains("entries")) {
+    for (auto& entry : entries->as_array()) entry.as_object().erase("digest");
+  }
+}
+
 // Changes one message in the middle of a run. Returns true if the run stops exactly if it had sent that message.
-bool keeps_its_past(std::uint64_t seed, bool is_strict) {
-  trial run{seed, /*is_in_worker=*/seed % 2 == 0, /*has_faults=*/false, is_strict};
+bool keeps_its_past(std::uint64_t seed, bool has_defect) {
+  trial run{seed, /*is_in_worker=*/has_defect || seed % 2 == 0, /*has_faults=*/false};
+  if (has_defect) run.on_send = drop_digests;
   for (auto left = run.events.below(4); left != 0; --left) run.pass_event(1, /*has_faults=*/false);
   if (run.field("state") == "completed") return true;
   const auto at = run.events.below(static_cast<unsigned>(run.release.statements.size()));
@@ -141,12 +147,12 @@ bool keeps_its_past(std::uint64_t seed, bool is_strict) {
   return run.field("state") == (changes_past ? "stopped" : "completed");
 }
 
-TEST_CASE("after a generated change, a strict run has the same past or stops", "[generated]") {
+TEST_CASE("after a generated change, a run has the same past or stops", "[generated]") {
   bool finds_defect = false;
   for (std::uint64_t seed = 0; seed < seed_count; ++seed) {
     CAPTURE(seed);
-    CHECK(keeps_its_past(seed, /*is_strict=*/true));
-    finds_defect = finds_defect || !keeps_its_past(seed, /*is_strict=*/false);
+    CHECK(keeps_its_past(seed, /*has_defect=*/false));
+    finds_defect = finds_defect || !keeps_its_past(seed, /*has_defect=*/true);
   }
   CHECK(finds_defect);
 }

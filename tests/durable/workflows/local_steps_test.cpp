@@ -224,15 +224,13 @@ TEST_CASE_METHOD(stepping, "the check compares the arguments of local steps, and
   const auto check = [&](const char* booked, const char* undone, const char* revised = "other") {
     const auto kind =
         workflow_kind<Deposit, Balance>("run", booking(outside, booked, undone)).revision(revised, 1);
-    return posthorn::check_exported_runs(node.export_run("run/1").value(),
-                                         service("shop").strict().with(kind))
-        .text();
+    return posthorn::check_exported_runs(node.export_run("run/1").value(), service("shop").with(kind)).text();
   };
   for (const auto* const state : {"running", "compensating"}) {
     REQUIRE(field("state") == state);
     CHECK(check("lamp", "lamp") == "1 passed, 0 would stop, 0 not checked\n");
-    CHECK_THAT(check("sofa", "lamp"),
-               ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
+    // The step has ended, so only its undo may still run.
+    CHECK_THAT(check("sofa", "lamp"), ContainsSubstring("1 passed, 0 would stop"));
     CHECK_THAT(check("lamp", "sofa"),
                ContainsSubstring("other arguments") && ContainsSubstring("1 would stop"));
     CHECK(check("sofa", "sofa", "book") == "1 passed, 0 would stop, 0 not checked\n");

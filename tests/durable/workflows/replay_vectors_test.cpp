@@ -63,7 +63,7 @@ struct program_step {
 
 class interpreter {
 public:
-  explicit interpreter(workflow& w) : w_{w} {}
+  interpreter(workflow& w, execution& of) : w_{w}, run_{of} {}
 
   flow<> run(const json::value* program) {
     for (const auto& operation : program->as_array()) {
@@ -124,6 +124,11 @@ private:
       outputs.emplace_back(w_.now());
     } else if (verb == "onCancel") {
       guards_.push_back(w_.on_cancel([this, program = &operation.at(1)] { return run(program); }));
+    } else if (verb == "onFailure") {
+      // In C++, only the undo of a step is such a function. The vectors reserve the digest 1.
+      run_.record({.kind = step_kind::on_failure,
+                   .name = text_in(operation.at(1)),
+                   .digest = operation.at(2).to_number<std::uint32_t>() + 2});
     } else if (verb == "continue") {
       (void)w_.continue_as_new<Deposit>();
     } else {
@@ -139,6 +144,10 @@ private:
     if (kind == "until")
       return {w_.sleep_until(std::chrono::sys_time<milliseconds>{milliseconds{first.as_int64()}}).raw()};
     if (kind == "call") return {w_.call<Deposit, Deposit>(text_in(first), amount(step.at(2))).raw()};
+    if (kind == "function")
+      return {w_.step<Deposit>(
+                    text_in(first), [](std::int64_t, Deposit::Builder) {}, step.at(2).as_int64())
+                  .raw()};
     if (kind == "update") {
       const auto update = w_.update<Deposit, Deposit>();
       update.raw()->spec.name = text_in(first);
@@ -152,13 +161,14 @@ private:
   }
 
   workflow& w_;
+  execution& run_;
   std::map<std::string, program_step> started_;
   std::optional<posthorn::update_step<Deposit, Deposit>> update_;
   std::vector<posthorn::cleanup_guard> guards_;
 };
 
-flow<Line> interpret(workflow& w, const json::value* program) {
-  interpreter code{w};
+flow<Line> interpret(workflow& w, execution* run, const json::value* program) {
+  interpreter code{w, *run};
   const auto whole = code.run(program);
   co_await whole;
   const auto text = json::serialize(code.outputs);
@@ -167,14 +177,15 @@ flow<Line> interpret(workflow& w, const json::value* program) {
 }
 
 posthorn::detail::workflow_parts workflow_of(const json::value& release) {
-  const auto code = [program = &release.at("program")](workflow& w, Deposit::Reader) {
-    return interpret(w, program);
+  posthorn::detail::workflow_parts out{"flow", capnp::Schema::from<Deposit>()};
+  out.code = [program = &release.at("program")](execution& run, value_ptr input) {
+    const auto code = [&run, program](workflow& w, Deposit::Reader) { return interpret(w, &run, program); };
+    return posthorn::workflow_kind<Deposit, Line>{"flow", code}.parts().code(run, std::move(input));
   };
-  posthorn::workflow_kind<Deposit, Line> kind{"flow", code};
   const auto revisions = field_or(release, "revisions", json::object{});
   for (const auto& [name, number] : revisions.as_object())
-    (void)kind.revision(std::string{name}, number.to_number<std::uint16_t>());
-  return kind.parts();
+    out.revisions[std::string{name}] = number.to_number<std::uint16_t>();
+  return out;
 }
 
 // --- entries ---
@@ -195,11 +206,13 @@ posthorn::workflows::step_spec spec_in(const json::value& entry) {
     out.input = type == "a" ? posthorn::detail::value_of<Deposit>(amount(0))
                             : posthorn::detail::value_of<Balance>([](auto) {});
   }
-  if (out.kind == step_kind::call || reads_inbox(out.kind)) out.result_type = capnp::typeId<Deposit>();
+  if (out.kind == step_kind::call || out.kind == step_kind::function || reads_inbox(out.kind))
+    out.result_type = capnp::typeId<Deposit>();
   out.limit = milliseconds{number_in(entry, "within")};
   out.until = number_in(entry, "until");
   out.due = number_in(entry, "due");
   out.digest = static_cast<std::uint32_t>(number_in(entry, "digest"));
+  out.release = static_cast<std::uint32_t>(number_in(entry, "release"));
   out.revision = static_cast<std::uint16_t>(number_in(entry, "revision"));
   return out;
 }
@@ -263,8 +276,8 @@ json::object verdict_of(execution& code) {
 class vector_player {
 public:
   vector_player(const json::value& vector, bool always_replays)
-      : is_strict_{field_or(vector, "strict", true).as_bool()},
-        always_replays_{always_replays},
+      : always_replays_{always_replays},
+        release_{number_in(vector, "release", 1)},
         workflow_{workflow_of(vector)} {
     const auto entries = field_or(vector, "history", parsed(R"([{"e": "begun", "at": 1000}])"));
     for (const auto& entry : entries.as_array())
@@ -287,14 +300,19 @@ private:
     const auto* const deploy = task.as_object().if_contains("deploy");
     const auto* const event = task.as_object().if_contains("event");
     if (always_replays_ || deploy != nullptr) code_.reset();
-    if (deploy != nullptr) workflow_ = workflow_of(*deploy);
+    if (deploy != nullptr) {
+      workflow_ = workflow_of(*deploy);
+      release_ = number_in(*deploy, "release", 2);
+    }
     const auto now = number_in(task, "now", event != nullptr ? number_in(*event, "at") : history_.back().at);
     bool is_replaying = !code_;
     json::object out;
     try {
       if (is_replaying) {
-        const posthorn::workflows::code_rules rules{is_strict_, &workflow_.revisions};
+        const posthorn::workflows::code_rules rules{static_cast<std::uint32_t>(release_),
+                                                    &workflow_.revisions};
         code_ = std::make_unique<execution>("flow/1", &workflow_.code, rules);
+        if (event != nullptr) code_->expect_end(entry_in(*event, 0).step);
         code_->replay(history_, now);
       }
       is_replaying = false;
@@ -313,7 +331,8 @@ private:
     return out;
   }
 
-  const bool is_strict_, always_replays_;
+  const bool always_replays_;
+  std::int64_t release_;
   posthorn::detail::workflow_parts workflow_;
   std::vector<history_entry> history_;
   std::unique_ptr<execution> code_;

@@ -111,14 +111,13 @@ TEST_CASE("only a field that is set counts as unknown", "[layout]") {
   CHECK_FALSE(has_unknown_fields(folder, schema_of<Folder>()));
 }
 
-TEST_CASE("a recorded field that the code lacks stops a strict replay", "[layout]") {
-  const bool is_strict = GENERATE(false, true);
+TEST_CASE("a recorded field that the code lacks is a warning of the check", "[layout]") {
   const auto code = [](posthorn::workflow&, Deposit::Reader) -> posthorn::flow<> { co_return; };
   const auto parts = posthorn::workflow_kind<Deposit>("run", code).parts();
   const auto replay = [&](const char* json, const std::string& note, bool is_check) -> std::string {
     auto input = from_json<Balance>(json);
     input.type = capnp::typeId<Deposit>();
-    execution run{"run/1", &parts.code, {is_strict, nullptr, is_check}};
+    execution run{"run/1", &parts.code, {.is_check = is_check}};
     try {
       run.replay({{.at = 1, .spec = {.input = std::make_shared<const value>(input)}, .note = note}}, 1);
     } catch (const posthorn::run_stopped&) {
@@ -130,8 +129,8 @@ TEST_CASE("a recorded field that the code lacks stops a strict replay", "[layout
   const auto* const with_field = R"({"transfers":1})";
   const std::string text = "its history has a value of Deposit with a field that the code ignores";
   const auto wider = layout_note(schema_of<Balance>());
-  CHECK_THAT(replay(with_field, wider, false),
-             ContainsSubstring((is_strict ? "stop: " : "warning: ") + text));
+  CHECK(replay(with_field, wider, false) == "");
+  CHECK_THAT(replay(with_field, wider, true), ContainsSubstring("warning: " + text));
   CHECK(replay(R"({"amount":1})", wider, true) == "");
   // The sender was newer, and the code has never had the field.
   CHECK(replay(with_field, layout_note(schema_of<Deposit>()), true) == "");
@@ -145,7 +144,7 @@ TEST_CASE("only the check reports an unknown field in a history of 0.4", "[layou
   const auto parts = posthorn::workflow_kind<Deposit>("run", code).parts();
   auto input = from_json<Balance>(R"({"transfers":1})");
   input.type = capnp::typeId<Deposit>();
-  execution run{"run/1", &parts.code, {/*is_strict=*/true, nullptr, is_check}};
+  execution run{"run/1", &parts.code, {.is_check = is_check}};
   run.replay({{.at = 1, .spec = {.input = std::make_shared<const value>(input)}},
               {history_entry::event::started, 1, 1, {step_kind::sleep}}},
              1);

@@ -73,13 +73,19 @@ def test_the_shop_of_the_guides(t):
     follow(t, guides, **library_variables(t))
 
 
-def test_gcc_12_gets_a_note_and_a_new_service_gets_clang(t):
+def test_gcc_12_is_refused_for_workflows_and_a_new_service_gets_clang(t):
     needed("g++-12")
     environment = {**os.environ, **library_variables(t)}
     require("CXX=clang++ meson setup" in t.posthorn("new", f"{t.directory}/shop").stdout, "`posthorn new` does not choose clang++")
-    done = subprocess.run("g++-12 -std=c++20 -Wall -Werror -fsyntax-only -xc++ - $(pkg-config --cflags posthorn)", shell=True, env=environment,
-                          input="#include <posthorn/workflow_kind.hpp>", capture_output=True, text=True, check=False)
-    require(done.returncode == 0 and "captures by value, a ?: operator" in done.stderr, done.stderr)
+
+    def compile_with(code):
+        return subprocess.run("g++-12 -std=c++20 -Wall -Werror -fsyntax-only -xc++ - $(pkg-config --cflags posthorn)", shell=True, env=environment,
+                              input=f"#include <posthorn/posthorn.hpp>\n{code}", capture_output=True, text=True, check=False)
+
+    done = compile_with('posthorn::service make_service() { return posthorn::service("shop"); }')
+    require(done.returncode == 0 and not done.stderr, done.stderr)
+    done = compile_with("posthorn::flow<> idle(posthorn::workflow&) { co_return; }")
+    require(done.returncode != 0 and "g++ 12 miscompiles workflows" in done.stderr, done.stderr)
 
 
 def test_the_quick_start_for_operators(t):

@@ -25,50 +25,19 @@ def test_a_cpp_run_survives_its_worker_and_its_node(t):
     equal(client.request("trip/1", "posthorn.join")["sum"], 5)
 
 
-def test_a_cpp_worker_logs_a_mistake_once_and_reports_it_on_each_connection(t):
+def test_a_mistake_in_a_cpp_worker_stops_its_run(t):
     node = t.node()
-    served = cpp_worker(t, node, "trips")
-    served.serving()
-
-    def mistakes():
-        return [one["reason"] for one in door(node).ask("GET", "problems") if one["code"] == "unsafe_code"]
-
-    # A trip creates three steps, and awaits only the one that its input names.
-    for name in ("trip/1", "trip/2"):
-        caller(t, node).request(name, "posthorn.start", {"input": {"how": "call", "to": "toll"}})
-    poll("the node lists both mistakes", lambda: len(mistakes()) == 2)
-    node.kill()
-    node.start()
-    poll("the node lists them again", lambda: len(mistakes()) == 2)
-    equal(served.output().count("never awaits child 'toll' at "), 1)
-    served.kill()
-    cpp_worker(t, node, "trips", environment={"POSTHORN_STRICT": "1"}).serving()
+    cpp_worker(t, node, "trips").serving()
     client = caller(t, node)
-    client.request("trip/3", "posthorn.start", {"input": {"how": "call", "to": "toll"}})
-    poll("a strict run stops", lambda: "trips.hpp:" in str(client.request("trip/3", "posthorn.steps")["problem"]))
-
-
-def test_a_cpp_worker_reports_the_send_of_a_destructor_at_a_cancellation(t):
-    node = t.node()
-    served = cpp_worker(t, node, "trips")
-    served.serving()
-    client = caller(t, node)
-    client.request("visit/1", "posthorn.start", {"input": {}})
-    poll("the run sleeps", lambda: client.request("visit/1", "posthorn.steps")["steps"])
-    served.kill()
-    served = cpp_worker(t, node, "trips")
-    served.serving()
-    client.tell("visit/1", "posthorn.cancel")
-    served.wait_for("a destructor's send 'Add' at ", 60)
-    poll("the node lists it", lambda: any(one["code"] == "unsafe_code" for one in door(node).ask("GET", "problems")))
-    equal(client.request("visit/1", "posthorn.steps")["state"], "cancelled")
+    client.request("trip/1", "posthorn.start", {"input": {"how": "forget", "to": "toll"}})
+    poll("the run stops", lambda: "trips.hpp:" in str(client.request("trip/1", "posthorn.steps")["problem"]))
 
 
 def test_a_cpp_run_keeps_an_unread_signal_through_an_upgrade(t, older):
     node = t.node(start=False)
     node.binary = older.program
     node.start()
-    cpp_worker(t, node, "trips", environment={"POSTHORN_STRICT": "1"}).serving()
+    cpp_worker(t, node, "trips").serving()
     client = caller(t, node)
     client.request("relay/1", "posthorn.start", {"input": {"how": "first"}})
     poll("the signal step loses its race", lambda: client.request("relay/1", "Look")["count"] == 1)

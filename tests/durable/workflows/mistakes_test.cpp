@@ -1,6 +1,7 @@
-// Mistakes in C++ workflows stop a strict run, and are a warning in any other. Each case runs in the node and in a worker.
+// Mistakes in C++ workflows stop a run. Each case runs in the node and in a worker.
 #include "broker/broker.hpp"
 #include "durable/workers/protocol/item.hpp"
+#include "durable/workflows/value_digest.hpp"
 #include "durable/workflows/value_layout.hpp"
 #include "posthorn/deploy_check.hpp"
 #include "tests/durable/workflows/saga.hpp"
@@ -9,10 +10,10 @@
 #include <boost/json/serialize.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
-#include <cstdlib>
 #include <optional>
+#include <set>
 
-namespace strict_test {
+namespace mistakes_test {
 
 using namespace saga;
 
@@ -22,7 +23,6 @@ struct placement : simulated_worker::mode {
   }
 
   const bool is_in_worker = GENERATE(false, true);
-  const bool is_strict = GENERATE(false, true);
 };
 
 struct shop : placement, world {
@@ -30,28 +30,28 @@ struct shop : placement, world {
   void run(const workflow_code& body, std::int64_t input = 1) {
     code = std::make_shared<workflow_code>(body);
     const auto current = [this](workflow& w, Deposit::Reader in) { return (*code)(w, in); };
-    node.add(service("shop").strict(is_strict).with(
-        kind_of(current).revision("card", 3).update<Transfer, Balance>()));
+    node.add(service("shop").with(kind_of(current).revision("card", 3).update<Transfer, Balance>()));
     start(input);
     node.advance(30s);
   }
-  std::vector<std::string> warnings() {
-    std::vector<std::string> out;
-    for (const auto& one : node.broker().problems()) {
-      if (one.what == problem_kind::unsafe_code) out.push_back(one.reason);
-    }
-    return out;
+  // The worker's starts get this release. With 0 they get none, as in 0.5.0.
+  void record_release(std::uint32_t hash) {
+    on_send = [hash](workers::item& next) {
+      auto* const entries = next.head.if_contains("entries");
+      if (entries == nullptr) return;
+      for (auto& entry : entries->as_array()) {
+        if (entry.as_object().erase("release") != 0 && hash != 0) entry.as_object()["release"] = hash;
+      }
+    };
   }
   void expect_mistake(const std::string& text) {
-    CAPTURE(is_in_worker, is_strict, warnings());
-    CHECK(field("state") == (is_strict ? "stopped" : "completed"));
-    REQUIRE(warnings().size() == (is_strict ? 0 : 1));
-    CHECK_THAT(is_strict ? stop_reason() : warnings().front(), ContainsSubstring(text));
+    CAPTURE(is_in_worker);
+    CHECK(field("state") == "stopped");
+    CHECK_THAT(stop_reason(), ContainsSubstring(text));
   }
   void expect_no_mistake(const char* state = "completed") {
-    CAPTURE(is_in_worker, is_strict, stop_reason());
+    CAPTURE(is_in_worker, stop_reason());
     CHECK(field("state") == state);
-    CHECK(warnings() == std::vector<std::string>{});
   }
 };
 
@@ -72,19 +72,18 @@ auto charges_then_waits(std::int64_t cents) {
   };
 }
 
-TEST_CASE_METHOD(shop, "a replay compares the message of a call", "[strict]") {
+TEST_CASE_METHOD(shop, "a replay compares the message of a call", "[mistakes]") {
   run(charges_then_waits(5));
   deploy(charges_then_waits(6));
   node.advance(2h);
   expect_mistake("gives call 'card'" + at_line(line_of_charge) + " another message");
   expect_mistake(R"(.revision("card", 4))");
-  if (!is_strict) return;
   deploy(charges_then_waits(5));
   node.advance(1h);
   CHECK(result() == 5);
 }
 
-TEST_CASE_METHOD(shop, "a replay compares sends, routing keys, compensations and children", "[strict]") {
+TEST_CASE_METHOD(shop, "a replay compares sends, routing keys, compensations and children", "[mistakes]") {
   const int changed = GENERATE(0, 1, 2, 3);
   const auto release = [](int which) {
     return [which](workflow& w, Deposit::Reader) -> flow<Balance> {
@@ -104,22 +103,57 @@ TEST_CASE_METHOD(shop, "a replay compares sends, routing keys, compensations and
   expect_mistake(names.at(static_cast<std::size_t>(changed)) + std::string{" at "} + __FILE__);
 }
 
-TEST_CASE_METHOD(shop, "the check finds a changed message, unless its revision is new", "[strict]") {
+TEST_CASE_METHOD(shop, "another release may correct a message that was sent", "[mistakes]") {
+  if (!is_in_worker) return;
+  record_release(GENERATE(0U, 7U));
+  run(charges_then_waits(5));
+  deploy(charges_then_waits(6));
+  node.advance(2h);
+  expect_no_mistake();
+  CHECK(result() == 5);
+  CHECK(charges == 1);
+}
+
+TEST_CASE_METHOD(shop, "another release may not change the arguments of an undo", "[mistakes]") {
+  if (!is_in_worker) return;
+  const auto release = [](int booked, int undone) {
+    return [booked, undone](workflow& w, Deposit::Reader) -> flow<Balance> {
+      co_await w
+          .step(
+              "book", [](int) {}, booked)
+          .undo([](int) {}, undone);
+      co_await w.sleep(1h);
+      co_return amount(0);
+    };
+  };
+  const int undone = GENERATE(1, 2);
+  record_release(7);
+  run(release(1, 1));
+  deploy(release(2, undone));
+  node.advance(2h);
+  undone == 1 ? expect_no_mistake() : expect_mistake("that function may still run");
+}
+
+TEST_CASE("the hash of a release depends on its number and its name", "[mistakes]") {
+  using workflows::release_hash;
+  CHECK(release_hash(1, "a") == release_hash(1, "a"));
+  CHECK(std::set{0U, release_hash(1), release_hash(2), release_hash(1, "a"), release_hash(1, "b")}.size() ==
+        5);
+}
+
+TEST_CASE_METHOD(shop, "the check warns of a changed message, unless its revision is new", "[mistakes]") {
   run(charges_then_waits(5));
   const auto check = [this, text = node.export_run("run/1").value()](int cents, std::uint16_t revision) {
-    return check_exported_runs(
-        text, kind_of(charges_then_waits(cents)).revision("card", revision).strict(is_strict));
+    return check_exported_runs(text, kind_of(charges_then_waits(cents)).revision("card", revision));
   };
   CHECK(check(5, 3).text() == "1 passed, 0 would stop, 0 not checked\n");
   CHECK(check(6, 4).text() == "1 passed, 0 would stop, 0 not checked\n");
   const auto report = check(6, 3);
-  CHECK(report.passed() != is_strict);
-  CHECK(report.warnings.size() == (is_strict ? 0 : 1));
-  CHECK_THAT(report.text(), ContainsSubstring(is_strict ? "run/1 would stop: its code gives call 'card'"
-                                                        : "run/1 may give a wrong result: its code gives"));
+  CHECK(report.passed());
+  CHECK_THAT(report.text(), ContainsSubstring("run/1 would go on, but its code gives call 'card'"));
 }
 
-TEST_CASE_METHOD(shop, "a step gets its message as it was at the call", "[strict]") {
+TEST_CASE_METHOD(shop, "a step gets its message as it was at the call", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     int cents = 5;
     const auto paid = w.call<Deposit, Balance>("card", [&cents](auto out) { out.setAmount(cents); });
@@ -142,7 +176,7 @@ std::string with_layout(std::string exported, capnp::StructSchema now) {
   return exported.replace(at, quoted(now).size(), quoted(capnp::Schema::from<Earlier>()));
 }
 
-TEST_CASE_METHOD(shop, "a run notes each struct once, and the check finds a changed type", "[strict]") {
+TEST_CASE_METHOD(shop, "a run notes each struct once, and the check finds a changed type", "[mistakes]") {
   const auto body = [](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto first = co_await charge(w, 1);
     co_await w.sleep(10min);
@@ -158,9 +192,7 @@ TEST_CASE_METHOD(shop, "a run notes each struct once, and the check finds a chan
   for (auto at = text.find("layout"); at != std::string::npos; at = text.find("layout", at + 1)) ++notes;
   CHECK(charges == 2);
   CHECK(notes == 2);
-  const auto check = [&](const std::string& runs) {
-    return check_exported_runs(runs, kind_of(body).strict(is_strict)).text();
-  };
+  const auto check = [&](const std::string& runs) { return check_exported_runs(runs, kind_of(body)).text(); };
   CHECK_THAT(check(with_layout<Fail>(text, capnp::Schema::from<Deposit>())),
              ContainsSubstring("would stop: the field Deposit.amount has another type, position or default "
                                "than when the input was recorded"));
@@ -169,7 +201,7 @@ TEST_CASE_METHOD(shop, "a run notes each struct once, and the check finds a chan
   CHECK(check(with_layout<Deposit>(text, capnp::Schema::from<Balance>())).starts_with("1 passed"));
 }
 
-TEST_CASE_METHOD(shop, "a worker stops a run whose input had another type", "[strict]") {
+TEST_CASE_METHOD(shop, "a worker stops a run whose input had another type", "[mistakes]") {
   on_send = [](workers::item& next) {
     for (auto& body : next.bodies) {
       if (body.starts_with(R"({"layout")")) body = workflows::layout_note(capnp::Schema::from<Fail>());
@@ -194,7 +226,7 @@ flow<> meter(workflow& w, bool has_bug) {
 }
 constexpr unsigned line_of_meter = __LINE__ - 5;
 
-TEST_CASE_METHOD(shop, "an exception in the loser of a race is seen at once", "[strict]") {
+TEST_CASE_METHOD(shop, "an exception in the loser of a race is seen at once", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto background = meter(w, /*has_bug=*/true);
     co_await w.race(background, w.sleep(1ms));
@@ -202,11 +234,10 @@ TEST_CASE_METHOD(shop, "an exception in the loser of a race is seen at once", "[
     co_return co_await charge(w, 1);
   });
   expect_mistake("the coroutine" + at_line(line_of_meter) + " threw an exception that no code reads");
-  CHECK(charges == (is_strict ? 0 : 1));
-  if (!is_strict) CHECK_THAT(warnings().front(), !ContainsSubstring("secret"));
+  CHECK(charges == 0);
 }
 
-TEST_CASE_METHOD(shop, "a failure does not hide an exception in another part of `all`", "[strict]") {
+TEST_CASE_METHOD(shop, "a failure does not hide an exception in another part of `all`", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     try {
       co_await w.all(meter(w, /*has_bug=*/false), meter(w, /*has_bug=*/true));
@@ -217,7 +248,7 @@ TEST_CASE_METHOD(shop, "a failure does not hide an exception in another part of 
   expect_mistake("threw an exception that no code reads");
 }
 
-TEST_CASE_METHOD(shop, "an exception in an `all` that never ends is seen at the end", "[strict]") {
+TEST_CASE_METHOD(shop, "an exception in an `all` that never ends is seen at the end", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     co_await w.race(w.all(meter(w, /*has_bug=*/true), w.sleep(1h)), w.sleep(5s));
     co_return amount(0);
@@ -225,7 +256,7 @@ TEST_CASE_METHOD(shop, "an exception in an `all` that never ends is seen at the 
   expect_mistake("threw an exception that no code reads");
 }
 
-TEST_CASE_METHOD(shop, "a failure that no code reads is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a failure that no code reads is seen", "[mistakes]") {
   const int way = GENERATE(0, 1, 2, 3, 4);
   run([way](workflow& w, Deposit::Reader) -> flow<Balance> {
     if (way == 0) co_await charge(w, declined);
@@ -240,7 +271,7 @@ TEST_CASE_METHOD(shop, "a failure that no code reads is seen", "[strict]") {
                                                            : "call 'card'" + at_line(line_of_charge)));
 }
 
-TEST_CASE_METHOD(shop, "a step that is never awaited is seen, and the fix continues the run", "[strict]") {
+TEST_CASE_METHOD(shop, "a step that is never awaited is seen, and the fix continues the run", "[mistakes]") {
   const auto release = [](bool awaits) {
     return [awaits](workflow& w, Deposit::Reader) -> flow<Balance> {
       co_await w.sleep(1s);
@@ -251,13 +282,12 @@ TEST_CASE_METHOD(shop, "a step that is never awaited is seen, and the fix contin
   };
   run(release(false));
   expect_mistake("never awaits call 'card'" + at_line(line_of_charge));
-  if (!is_strict) return;
   deploy(release(true));
   node.advance(1h);
   CHECK(result() == 7);
 }
 
-TEST_CASE_METHOD(shop, "a coroutine that is never awaited is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a coroutine that is never awaited is seen", "[mistakes]") {
   run([](workflow& w, Deposit::Reader in) -> flow<Balance> {
     if (in.getAmount() == 0) co_return amount(0);
     (void)meter(w, /*has_bug=*/false);
@@ -266,7 +296,7 @@ TEST_CASE_METHOD(shop, "a coroutine that is never awaited is seen", "[strict]") 
   expect_mistake("never awaits the coroutine" + at_line(line_of_meter));
 }
 
-TEST_CASE_METHOD(shop, "a call that starts as the code ends is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a call that starts as the code ends is seen", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto nothing = []() -> flow<> { co_return; };
     co_await w.race(charge(w, 1), nothing());
@@ -276,7 +306,7 @@ TEST_CASE_METHOD(shop, "a call that starts as the code ends is seen", "[strict]"
   CHECK(charges == 0);
 }
 
-TEST_CASE_METHOD(shop, "a call or an exception after `continue_as_new` is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a call or an exception after `continue_as_new` is seen", "[mistakes]") {
   const std::size_t way = GENERATE(0U, 1U, 2U);
   run([way](workflow& w, Deposit::Reader in) -> flow<Balance> {
     if (in.getAmount() == 0) co_return amount(0);
@@ -291,7 +321,7 @@ TEST_CASE_METHOD(shop, "a call or an exception after `continue_as_new` is seen",
   CHECK(charges == 0);
 }
 
-TEST_CASE_METHOD(shop, "clean-up code that never awaits a step is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "clean-up code that never awaits a step is seen", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto guard = w.on_cancel([&w]() -> flow<> {
       (void)charge(w, 1);
@@ -302,11 +332,11 @@ TEST_CASE_METHOD(shop, "clean-up code that never awaits a step is seen", "[stric
   });
   node.cancel_run("run/1");
   node.advance(30s);
-  CHECK(field("state") == (is_strict ? "stopped" : "cancelled"));
+  CHECK(field("state") == "stopped");
 }
 
 TEST_CASE_METHOD(shop, "the signal of a loser goes to the new history, unless the code reads it",
-                 "[strict]") {
+                 "[mistakes]") {
   const bool reads = GENERATE(false, true);
   const bool was_withdrawn = GENERATE(false, true);
   run([reads, was_withdrawn](workflow& w, Deposit::Reader in) -> flow<Balance> {
@@ -327,7 +357,7 @@ TEST_CASE_METHOD(shop, "the signal of a loser goes to the new history, unless th
   CHECK(result() == (reads ? 0 : 1));
 }
 
-TEST_CASE_METHOD(shop, "a signal that the loser of a race has taken is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a signal that the loser of a race has taken is seen", "[mistakes]") {
   const bool is_kept = GENERATE(false, true);
   run([is_kept](workflow& w, Deposit::Reader) -> flow<Balance> {
     std::optional<step<Remind>> early = w.signal<Remind>();
@@ -338,12 +368,12 @@ TEST_CASE_METHOD(shop, "a signal that the loser of a race has taken is seen", "[
   });
   node.send<Remind>("run/1");
   node.advance(1min);
-  CHECK((!stop_reason().empty() || !warnings().empty()) == !is_kept);
+  CHECK(stop_reason().empty() == is_kept);
   node.advance(2h);
   expect_mistake("never reads signal 'Remind', which the loser of a `race` has taken");
 }
 
-TEST_CASE_METHOD(shop, "a loser's signal that the code reads later is not reported", "[strict]") {
+TEST_CASE_METHOD(shop, "a loser's signal that the code reads later is not reported", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto bid = w.signal<Remind>();
     while (co_await w.race(bid, w.sleep(1s)) == 1) co_await w.sleep(1h);
@@ -354,7 +384,7 @@ TEST_CASE_METHOD(shop, "a loser's signal that the code reads later is not report
   expect_no_mistake();
 }
 
-TEST_CASE_METHOD(shop, "a signal that loses a race after it has lost an `any` is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a signal that loses a race after it has lost an `any` is seen", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto bid = w.signal<Remind>();
     co_await w.any(bid, w.sleep(1s));
@@ -367,7 +397,7 @@ TEST_CASE_METHOD(shop, "a signal that loses a race after it has lost an `any` is
   expect_mistake("never reads signal 'Remind'");
 }
 
-TEST_CASE_METHOD(shop, "an update that the loser of a race has taken is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "an update that the loser of a race has taken is seen", "[mistakes]") {
   const std::string way = GENERATE("dropped", "kept", "in a group", "withdrawn before", "continues");
   CAPTURE(way);
   run([way](workflow& w, Deposit::Reader in) -> flow<Balance> {
@@ -387,12 +417,12 @@ TEST_CASE_METHOD(shop, "an update that the loser of a race has taken is seen", "
   auto bidder = node.probe("probe/2");
   bidder.send<Transfer>("run/1");
   node.advance(1min);
-  CHECK((stop_reason().empty() && warnings().empty()) == (way == "kept" || way == "continues"));
+  CHECK(stop_reason().empty() == (way == "kept" || way == "continues"));
   node.advance(2h);
   expect_mistake("never reads update 'Transfer'");
 }
 
-TEST_CASE_METHOD(shop, "a loser's update that the code answers later is not reported", "[strict]") {
+TEST_CASE_METHOD(shop, "a loser's update that the code answers later is not reported", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto bid = w.update<Transfer, Balance>();
     while (co_await w.race(bid, w.sleep(1s)) == 1) co_await w.sleep(1h);
@@ -406,7 +436,7 @@ TEST_CASE_METHOD(shop, "a loser's update that the code answers later is not repo
   expect_no_mistake();
 }
 
-TEST_CASE_METHOD(shop, "an option of a step that has started is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "an option of a step that has started is seen", "[mistakes]") {
   const int which = GENERATE(0, 1, 2);
   run([which](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto paid = charge(w, -1);
@@ -420,7 +450,7 @@ TEST_CASE_METHOD(shop, "an option of a step that has started is seen", "[strict]
                  at_line(line_of_charge) + ", which has already started");
 }
 
-TEST_CASE_METHOD(shop, "a withdrawn signal takes a new timeout", "[strict]") {
+TEST_CASE_METHOD(shop, "a withdrawn signal takes a new timeout", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto bid = w.signal<Remind>();
     co_await w.any(bid, w.sleep(1s));
@@ -434,14 +464,13 @@ struct seat_lock {
   ~seat_lock() { of.send<Transfer>("seat/1", amount(1)); }
   workflow& of;
 };
-constexpr unsigned line_of_unlock = __LINE__ - 3;
 
 flow<> hold_seat(workflow& w) {
   const seat_lock held{w};
   co_await w.sleep(1h);
 }
 
-TEST_CASE_METHOD(shop, "a destructor's send in a loser that outlives the code is seen", "[strict]") {
+TEST_CASE_METHOD(shop, "a destructor's send in a loser that outlives the code is seen", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     co_await w.race(hold_seat(w), w.sleep(1s));
     co_return amount(0);
@@ -449,81 +478,28 @@ TEST_CASE_METHOD(shop, "a destructor's send in a loser that outlives the code is
   expect_mistake("a destructor's send 'Transfer'");
 }
 
-struct locking_shop : shop {
-  void end_run() {
-    if (has_left_memory) node.advance(10min);
-    CHECK(warnings().empty());
-    terminates ? node.terminate_run("run/1") : node.cancel_run("run/1");
-    node.advance(1min);
-  }
-  [[nodiscard]] const char* last_state() const { return terminates ? "terminated" : "cancelled"; }
-  // A strict run ends, too.
-  void expect_dropped_send() {
-    CAPTURE(is_in_worker, is_strict, terminates, has_left_memory);
-    CHECK(field("state") == last_state());
-    CHECK_THAT(steps(), !ContainsSubstring("send"));
-    REQUIRE(warnings().size() == 1);
-    CHECK_THAT(warnings().front(),
-               ContainsSubstring("a destructor's send 'Transfer'" + at_line(line_of_unlock)) &&
-                   ContainsSubstring("`w.on_cancel`"));
-  }
-
-  const bool terminates = GENERATE(false, true);
-  const bool has_left_memory = GENERATE(false, true);
-};
-
-TEST_CASE_METHOD(locking_shop, "a destructor's send at a cancellation or termination is seen", "[strict]") {
-  const bool is_loser = GENERATE(false, true);
-  run([is_loser](workflow& w, Deposit::Reader) -> flow<Balance> {
-    // Neither compensation releases the lock.
-    w.on_failure<Transfer>("seat/2", amount(1));
-    w.on_failure<Deposit>("seat/1", amount(1));
-    if (is_loser) {
-      // A worker reads this history in several pages.
-      for (int count = 0; count < 100; ++count) co_await w.sleep(1ms);
-      co_await w.race(hold_seat(w), w.sleep(1s));
-      co_await w.sleep(1h);
-    } else {
-      co_await hold_seat(w);
-    }
-    co_return amount(0);
-  });
-  end_run();
-  expect_dropped_send();
-}
-
-TEST_CASE_METHOD(locking_shop, "a destructor's send is seen after other clean-up code", "[strict]") {
-  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
-    const auto guard = w.on_cancel([&w]() -> flow<> { co_await w.sleep(1s); });
-    co_await hold_seat(w);
-    co_return amount(0);
-  });
-  end_run();
-  // A termination does not run the clean-up code, which might send the same message.
-  terminates ? expect_no_mistake(last_state()) : expect_dropped_send();
-}
-
-TEST_CASE_METHOD(locking_shop, "a destructor's send is not reported if the run cleans up", "[strict]") {
-  const int way = GENERATE(0, 1, 2);
-  run([way](workflow& w, Deposit::Reader) -> flow<Balance> {
+TEST_CASE_METHOD(shop, "a run with a destructor that sends can be cancelled or terminated", "[mistakes]") {
+  const bool terminates = GENERATE(false, true), has_left_memory = GENERATE(false, true);
+  const bool cleans_up = GENERATE(false, true);
+  run([cleans_up](workflow& w, Deposit::Reader) -> flow<Balance> {
     cleanup_guard guard;
-    if (way == 0) {
+    if (cleans_up) {
       guard = w.on_cancel([&w]() -> flow<> {
         w.send<Transfer>("seat/1", amount(1));
         co_return;
       });
     }
-    if (way == 1) w.on_failure<Transfer>("seat/1", amount(1));
-    if (way == 2) co_await w.ask<Deposit, Balance>("seat/1", 1s).undo_by<Transfer>("seat/1", amount(1));
     co_await hold_seat(w);
     co_return amount(0);
   });
-  end_run();
-  expect_no_mistake(last_state());
-  if (!terminates) CHECK(digits() == 1);
+  if (has_left_memory) node.advance(10min);
+  terminates ? node.terminate_run("run/1") : node.cancel_run("run/1");
+  node.advance(1min);
+  expect_no_mistake(terminates ? "terminated" : "cancelled");
+  if (cleans_up && !terminates) CHECK(digits() == 1);
 }
 
-TEST_CASE_METHOD(shop, "a destructor neither sends nor warns when its run leaves memory", "[strict]") {
+TEST_CASE_METHOD(shop, "a destructor does not send when its run leaves memory", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     co_await hold_seat(w);
     co_return amount(0);
@@ -536,7 +512,7 @@ TEST_CASE_METHOD(shop, "a destructor neither sends nor warns when its run leaves
   CHECK(digits() == 1);
 }
 
-TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a worker ends", "[strict]") {
+TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a worker ends", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     co_await hold_seat(w);
     co_return amount(0);
@@ -551,7 +527,7 @@ TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a wor
   CHECK(node.broker().problems().empty());
 }
 
-TEST_CASE_METHOD(shop, "a new guard gives 0 only to a run that has passed its place", "[strict]") {
+TEST_CASE_METHOD(shop, "a new guard gives 0 only to a run that has passed its place", "[mistakes]") {
   const bool has_stopped = GENERATE(false, true);
   const auto release = [has_stopped](bool is_guarded) {
     return [has_stopped, is_guarded](workflow& w, Deposit::Reader) -> flow<Balance> {
@@ -570,15 +546,6 @@ TEST_CASE_METHOD(shop, "a new guard gives 0 only to a run that has passed its pl
   CHECK(result() == (has_stopped ? 1 : 0));
 }
 
-TEST_CASE_METHOD(shop, "a mistake is reported once for all runs", "[strict]") {
-  run([](workflow& w, Deposit::Reader) -> flow<Balance> {
-    (void)w.ask<Deposit, Balance>("seat/" + w.id(), 1s);
-    co_return amount(0);
-  });
-  start(1, "run/other");
-  expect_mistake("never awaits ask 'Deposit' at ");
-}
-
 flow<Balance> two_charges(workflow& w, std::int64_t cents) {
   const auto first = charge(w, cents);
   const auto second = charge(w, 1);
@@ -587,7 +554,7 @@ flow<Balance> two_charges(workflow& w, std::int64_t cents) {
   co_return co_await second;
 }
 
-TEST_CASE_METHOD(shop, "ordinary code is not reported", "[strict]") {
+TEST_CASE_METHOD(shop, "ordinary code is not reported", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto unused = w.sleep(1h);
     co_await w.signal<Remind>().within(1s);
@@ -618,7 +585,7 @@ TEST_CASE_METHOD(shop, "ordinary code is not reported", "[strict]") {
   expect_no_mistake();
 }
 
-TEST_CASE_METHOD(shop, "a run that fails or leaves memory is not reported", "[strict]") {
+TEST_CASE_METHOD(shop, "a run that fails or leaves memory is not reported", "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto later = charge(w, 1);
     co_await w.sleep(1h);
@@ -630,25 +597,57 @@ TEST_CASE_METHOD(shop, "a run that fails or leaves memory is not reported", "[st
   expect_no_mistake("failed");
 }
 
-TEST_CASE_METHOD(shop, "an oversight after an event of 0.4 is only a warning", "[strict]") {
-  const auto body = [](workflow& w, Deposit::Reader) -> flow<Balance> {
-    co_await w.sleep(1s);
-    (void)charge(w, 1);
+// Version 0.5.0 has recorded these steps for code with the mistake too, if the service was not strict.
+auto slips(int way) {
+  return [way](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto late = [](workflow& of, bool has_bug) -> flow<> {
+      co_await of.sleep(1s);
+      if (has_bug) throw std::logic_error{"a bug"};
+    };
+    if (way == 0) (void)charge(w, 1);
+    {
+      const auto paid = co_await charge(w, declined);
+      if (way != 1 && paid) co_return paid;
+    }
+    co_await w.race(late(w, way == 2), w.sleep(1ms));
+    const auto slow = charge(w, -1);
+    co_await w.race(slow, w.sleep(1ms));
+    if (way == 3) (void)slow.attempts(1);
+    if (const auto paid = co_await slow) co_return paid;
+    if (way == 4) (void)charge(w, 1);
     co_await w.sleep(1h);
-    co_return amount(0);
+    if (way == 5) (void)charge(w, 1);
+    co_return amount(9);
   };
-  run(body);
-  auto text = node.export_run("run/1").value();
-  CHECK(check_exported_runs(text, kind_of(body).strict()).stopping.size() == 1);
-  text.replace(text.find(R"("since")"), 2, R"("x)");
-  const auto report = check_exported_runs(text, kind_of(body).strict());
+}
+
+TEST_CASE_METHOD(shop, "a mistake in the past of a run does not stop it", "[mistakes]") {
+  const int way = GENERATE(0, 1, 2, 3, 4);
+  CAPTURE(way);
+  record_release(0);
+  run(slips(-1));
+  const auto report = check_exported_runs(node.export_run("run/1").value(), kind_of(slips(way)));
   CHECK(report.passed());
   CHECK(report.warnings.size() == 1);
+  deploy(slips(way));
+  node.advance(2h);
+  expect_no_mistake();
+  CHECK(result() == 9);
+}
+
+TEST_CASE_METHOD(shop, "a mistake at a new event stops the run, also after a restart", "[mistakes]") {
+  run(slips(-1));
+  for (int restart = 0; restart < 2; ++restart) {
+    deploy(slips(5));
+    node.advance(2h);
+    expect_mistake("never awaits call 'card'");
+  }
+  CHECK(check_exported_runs(node.export_run("run/1").value(), kind_of(slips(5))).stopping.size() == 1);
 }
 
 // --- time ---
 
-TEST_CASE_METHOD(shop, "a signal that was in time wins against a sleep that has ended since", "[strict]") {
+TEST_CASE_METHOD(shop, "a signal that was in time wins against a sleep that has ended since", "[mistakes]") {
   const bool races = GENERATE(false, true);
   const auto bid_after = GENERATE(5s, 15s);
   add([races](workflow& w, Deposit::Reader) -> flow<Balance> {
@@ -665,7 +664,7 @@ TEST_CASE_METHOD(shop, "a signal that was in time wins against a sleep that has 
   CHECK(result() == (bid_after < 10s ? 1 : 0));
 }
 
-TEST_CASE("a turn in a worker has the time at which it starts, and not that of its task", "[strict]") {
+TEST_CASE("a turn in a worker has the time at which it starts, and not that of its task", "[mistakes]") {
   simulated_worker::mode served;
   test_node node;
   std::vector<std::int64_t> times;
@@ -682,23 +681,17 @@ TEST_CASE("a turn in a worker has the time at which it starts, and not that of i
 
 // --- the option ---
 
-TEST_CASE("POSTHORN_STRICT is the default of kinds and services", "[strict]") {
-  const char* const before = std::getenv("POSTHORN_STRICT");
-  const std::string original = before != nullptr ? before : "";
+TEST_CASE("`strict` is accepted, and `strict(false)` is an error", "[mistakes]") {
   const auto kind = [] { return workflow_kind<Deposit, Balance>("run", charges_then_waits(1)); };
-  const auto mode_of = [](const char* variable, const auto& make) {
-    ::setenv("POSTHORN_STRICT", variable, 1);
-    const auto all = detail::collect(make());
-    return all.failure ? all.failure->text : all.kinds.front()->is_strict ? "strict" : "lenient";
+  const auto failure_of = [](const auto& part) {
+    const auto all = detail::collect(part);
+    return all.failure ? all.failure->text : std::string{};
   };
-  CHECK(mode_of("", kind) == "lenient");
-  CHECK(mode_of("1", kind) == "strict");
-  CHECK(mode_of("0", [&] { return service("a").with(kind().strict()); }) == "strict");
-  CHECK(mode_of("0", [&] { return service("a").with(kind()).strict(); }) == "strict");
-  CHECK(mode_of("1", [&] { return service("a").with(kind()); }) == "strict");
-  CHECK(mode_of("1", [&] { return service("a").strict(false).with(kind()); }) == "lenient");
-  CHECK(mode_of("yes", kind) == "POSTHORN_STRICT is 'yes': use 0 or 1");
-  ::setenv("POSTHORN_STRICT", original.c_str(), 1);
+  const std::string refusal = "every service is strict: remove the option";
+  CHECK(failure_of(service("a").strict().with(kind().strict())).empty());
+  CHECK(failure_of(service("a").strict(false).with(kind())) == refusal);
+  CHECK(failure_of(service("a").with(kind().strict(false))) == refusal);
+  CHECK(failure_of(kind().strict(false)) == refusal);
 }
 
-}  // namespace strict_test
+}  // namespace mistakes_test
