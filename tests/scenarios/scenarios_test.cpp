@@ -1,4 +1,5 @@
 // Runs the table of scenarios with handlers in process and in a C++ worker. The SDKs run the same table: tests/scenarios/README.md.
+#include "base/type_trailer.hpp"
 #include "broker/broker.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "posthorn/service.hpp"
@@ -243,13 +244,30 @@ TEST_CASE("a scenario with a wrong expectation fails", "[scenarios]") {
     CHECK(play_scenario(posthorn::json_value(steps).value()) != "");
 }
 
-TEST_CASE("the codes and data of errors are read and written as in the SDKs", "[scenarios]") {
+boost::json::array vectors_in(const char* file) {
   std::ostringstream text;
-  text << std::ifstream{std::filesystem::path{POSTHORN_SCENARIOS}.replace_filename("error-details.json")}
-              .rdbuf();
-  const auto table = posthorn::json_value(text.str()).value();
-  REQUIRE(!table.as_array().empty());
-  for (const auto& one : table.as_array()) {
+  text << std::ifstream{std::filesystem::path{POSTHORN_SCENARIOS}.replace_filename(file)}.rdbuf();
+  auto out = posthorn::json_value(text.str()).value().as_array();
+  REQUIRE(!out.empty());
+  return out;
+}
+
+TEST_CASE("type trailers are read and written as in the SDKs", "[scenarios]") {
+  for (const auto& one : vectors_in("type_trailers.json")) {
+    const auto& given = one.as_object();
+    const std::string body{given.at("body").as_string()}, text{given.at("text").as_string()};
+    INFO(std::string{given.at("name").as_string()});
+    CHECK(std::string{posthorn::without_type_trailer(body)} == text);
+    const auto types = posthorn::types_in_trailer(body);
+    REQUIRE(types.has_value() == given.contains("types"));
+    if (!types) continue;
+    CHECK(*types == std::string{given.at("types").as_string()});
+    if (given.contains("encoded")) CHECK(text + posthorn::type_trailer_of(*types) == body);
+  }
+}
+
+TEST_CASE("the codes and data of errors are read and written as in the SDKs", "[scenarios]") {
+  for (const auto& one : vectors_in("error-details.json")) {
     const auto& given = one.as_object();
     const std::string reason{given.at("reason").as_string()};
     INFO(reason);

@@ -2,6 +2,7 @@
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/turns/parsed_message.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/actor_map.hpp"
@@ -13,6 +14,7 @@
 #include <catch2/generators/catch_generators_range.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 
+#include <functional>
 #include <set>
 
 namespace lifecycle_test {
@@ -269,6 +271,90 @@ TEST_CASE("a map shows each turn its own and all earlier changes", "[durable][ma
   }
   node.run();
   CHECK(seen == names{"b:b1", "b:a2b1", "b:a2b1", "b:b1c3", "b:c3", "-:", "-:d4"});
+}
+
+namespace {
+
+auto line_with(std::string text) {
+  return [text = std::move(text)](bank::Line::Builder line) { line.setText(text); };
+}
+
+// Each later read would reuse the memory of an earlier one, if that had been freed.
+std::string texts_from_temporaries(const map_view<bank::Line>& map, const std::function<void()>& change) {
+  const bank::Line::Reader anna = map.get("anna")->get();
+  const auto bert = map.get("bert")->get().getText();
+  const auto first = map.page(1).front().value->get().getText();
+  capnp::Text::Reader last;
+  for (const auto& one : map.page(10, "anna")) last = one.value->get().getText();
+  change();
+  for (const auto& one : map.page(10)) (void)map.get(one.key);
+  return std::string{anna.getText().cStr()} + bert.cStr() + first.cStr() + last.cStr();
+}
+
+}  // namespace
+
+TEST_CASE("the readers from a map stay valid until the turn or the query ends", "[durable][map]") {
+  test_node node;
+  node.add(durable<bank::Account>("book")
+               .on<bank::Deposit>([](account_turn& t, bank::Deposit::Reader) {
+                 for (const std::string key : {"anna", "bert", "carl"})
+                   t.map<bank::Line>("m").put(key, line_with(key));
+               })
+               .on<bank::Fail>([](account_turn& t, bank::Fail::Reader) {
+                 auto map = t.map<bank::Line>("m");
+                 t.reply<bank::Line>(line_with(texts_from_temporaries(map, [&map] {
+                   map.put("anna", line_with("ANNA"));
+                   map.erase("bert");
+                   map.put("carl", map.get("anna")->get());
+                 })));
+               })
+               .query<bank::Ask>([](view<bank::Account> book, bank::Ask::Reader, bank::Line::Builder out) {
+                 out.setText(texts_from_temporaries(book.map<bank::Line>("m"), [] {}));
+               }));
+  (void)node.send<bank::Deposit>("book/1");
+  node.run();
+  // The test node keeps these two.
+  const auto of_query = node.ask<bank::Ask, bank::Line>("book/1")->getText();
+  const auto of_turn = node.ask<bank::Fail, bank::Line>("book/1")->getText();
+  CHECK(std::string{of_query.cStr()} == "annabertannacarl");
+  CHECK(std::string{of_turn.cStr()} == "annabertannacarl");
+}
+
+TEST_CASE("a test node keeps the states that it has returned", "[durable]") {
+  test_node node;
+  node.add(accounts());
+  deposit(node, "account/a", 1);
+  deposit(node, "account/b", 2);
+  node.run();
+  const auto a = node.state<bank::Account>("account/a").get(),
+             b = node.state<bank::Account>("account/b").get();
+  CHECK(a.getBalance() == 1);
+  CHECK(b.getBalance() == 2);
+}
+
+TEST_CASE("the reader of a reply outlives the reply", "[durable]") {
+  const auto reply_with = [](const std::string& text) {
+    return detail::with_message<bank::Line>(line_with(text), [](const typed_message& m) {
+      return std::make_unique<answer_of<bank::Line>>(m.body);
+    });
+  };
+  const auto anna = reply_with("anna")->get(), bert = **reply_with("bert");
+  (void)reply_with("carl");
+  CHECK(std::string{anna.getText().cStr()} + bert.getText().cStr() == "annabert");
+}
+
+TEST_CASE("a turn keeps equal values once, and only the start of a scan", "[durable][map]") {
+  const auto value_of_size = [](std::size_t size) {
+    return std::make_shared<parsed_message>(std::vector<std::byte>(size));
+  };
+  lent_messages lent;
+  const auto first = lent.keep(value_of_size(8));
+  CHECK(lent.keep(value_of_size(8)) == first);
+  CHECK(lent.keep(value_of_size(16)) != first);
+
+  const auto value = value_of_size(std::size_t{1} << 20U);
+  for (int n = 0; n < 1000; ++n) lent.keep_scanned(value);
+  CHECK(value.use_count() == 1 + 64);
 }
 
 TEST_CASE("an index follows the state", "[durable][index]") {
