@@ -24,7 +24,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PROJECTS = {
     "cpp": ("*.deb", "CXX=clang++ meson setup build && ninja -C build all test", "./build/shop", "Add"),
     "python": ("posthorn_*.whl", "pip install pytest && pytest", "python -m posthorn dev app.py", "add"),
-    "ts": ("posthorn-*.tgz", "npm test && npm run types", "npm run dev", "add"),
+    "ts": ("posthorn-*.tgz", "npm test && npm run types && npm run lint", "npm run dev", "add"),
 }
 
 

@@ -36,7 +36,7 @@ def test_the_archive(root, home):
 def test_the_npm_packages(root, home):
     serve_registry(REGISTRY_PORT)
     print(shell(root, home, "python3 follow.py quickstart-typescript.md .").splitlines()[-1])
-    shell(root, home, "cd shop; npm run types")
+    shell(root, home, "cd shop; npm run types; npm run lint")
     # npm skips a platform package for another system, which simulates an installation on macOS.
     shell(root, home, """tar -xf posthorn-linux-*.tgz package/package.json; sed -i 's/"linux"/"darwin"/' package/package.json
         tar -czf foreign.tgz package; mkdir alone; cd alone; echo {} >package.json
