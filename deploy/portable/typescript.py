@@ -12,7 +12,7 @@ from .build_host import NPM_CPU, TREE
 SDK = TREE / "sdk/typescript"
 COMPILER = f"@typescript/typescript-linux-{NPM_CPU}"
 # The sources import the types of these packages.
-TYPES = ("@opentelemetry/api", "@types/node", "@types/ws", "sucrase", "undici-types")
+TYPES = ("@opentelemetry/api", "@types/node", "@types/ws", "acorn", "sucrase", "undici-types")
 
 
 def needed_packages() -> list[bundle.Library]:

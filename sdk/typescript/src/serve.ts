@@ -2,9 +2,11 @@ import { setImmediate } from 'node:timers';
 import { checkInsteadOfServing, checkVariable } from './check/checked-program.js';
 import { Calls } from './client/calls.js';
 import { Client, type ClientOptions } from './client/client.js';
+import { checkCode } from './code-check/check-code.js';
 import type { ConnectOptions } from './connect.js';
 import { realEnvironment } from './environment.js';
 import type { Kind } from './kind.js';
+import { logToStderr } from './log.js';
 import { SocketTransport } from './wire/socket-transport.js';
 import type { Transport } from './wire/transport.js';
 import { drainOnSignal } from './worker/shutdown.js';
@@ -62,6 +64,7 @@ export class App extends Client {
 
 /**
  * Runs the handlers of `kinds` for a node, and reconnects by itself. Resolves when the node has accepted the service.
+ * Rejects before it connects if the code has a mistake that would give a wrong result.
  *
  * @example
  * const app = await serve('shop', [stock, order]);
@@ -74,6 +77,8 @@ export async function serve(service: string, kinds: readonly Kind[], options: Se
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable])
     return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks }, worker.strict);
+  const refusals = checkCode(kinds, options.log ?? logToStderr);
+  if (refusals.size > 0) throw new TypeError([...refusals.values()].join('\n'));
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.
   const callTransport = new SocketTransport({ ...connection, connectTimeout: undefined }, true);
   const app = new App(worker, callTransport, client, handleSignals);

@@ -1,10 +1,10 @@
 // Finds the user's file and line for the report of a mistake. Nothing here runs for a turn or step that succeeds,
 // unless its run continues as new.
 
-import type { Debugger, Session } from 'node:inspector';
-import { createRequire, findSourceMap } from 'node:module';
+import { findSourceMap } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
+import { positionOf } from './inspector.js';
 import { ownFile } from './own-file.js';
 
 export type UserFunction = (...args: never) => unknown;
@@ -53,7 +53,10 @@ export function linesOfCallers(error: Error): string[] {
 
 /** Returns `file:line:column` of a function's definition. It starts V8's debugger, once for each function object. */
 export function lineOfFunction(code: UserFunction): string | undefined {
-  if (!definitions.has(code)) definitions.set(code, inspectFunction(code));
+  if (!definitions.has(code)) {
+    const position = positionOf(code);
+    definitions.set(code, position && originalLine(position.url, position));
+  }
   return definitions.get(code);
 }
 
@@ -75,40 +78,6 @@ function lineOfFrame(frame: string | undefined): string | undefined {
 
 function pathOf(url: string): string {
   return url.startsWith('file:') ? fileURLToPath(url.replace(/\?[^:]*/, '')) : url;
-}
-
-// A session in the same thread opens no port, and answers before `post` returns.
-function inspectFunction(code: UserFunction): string | undefined {
-  let session: Session | undefined;
-  try {
-    session = new (createRequire(process.execPath)('node:inspector').Session)() as Session;
-    session.connect();
-    const location = locationOf(session, code);
-    let line: string | undefined;
-    session.on('Debugger.scriptParsed', ({ params }) => {
-      if (params.scriptId === location?.scriptId) line = originalLine(params.url, location);
-    });
-    session.post('Debugger.enable');
-    return line;
-  } catch {
-    // Node can be built or started without the inspector.
-    return undefined;
-  } finally {
-    session?.disconnect();
-  }
-}
-
-function locationOf(session: Session, code: UserFunction): Debugger.Location | undefined {
-  const name = '__posthornInspected';
-  let location: Debugger.Location | undefined;
-  Reflect.set(globalThis, name, code);
-  session.post('Runtime.evaluate', { expression: name }, (_, found) => {
-    session.post('Runtime.getProperties', { objectId: found?.result.objectId ?? '', ownProperties: true }, (_, all) => {
-      location = all?.internalProperties?.find(one => one.name === '[[FunctionLocation]]')?.value?.value;
-    });
-  });
-  Reflect.deleteProperty(globalThis, name);
-  return location;
 }
 
 /** Returns `file:line:column` of a position in a script, through its source map if it has one. */

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { checkNoOthers } from '../arguments.js';
 import type { Client } from '../client/client.js';
+import { checkCode } from '../code-check/check-code.js';
 import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
@@ -45,6 +46,11 @@ export async function checkRuns(
   return checker.finish();
 }
 
+/** Returns a line for each mistake that a worker would refuse at its start. */
+export function refusalsOf(kinds: readonly Kind[]): string[] {
+  return [...checkCode(kinds, logToStderr).values()].flatMap(text => text.split(/\n(?! )/)).map(oneLine);
+}
+
 async function* linesOf(source: Exclude<RunSource, Client>): AsyncGenerator<string> {
   if ('text' in source) return yield* source.text.split('\n');
   const input = source.file === '-' ? process.stdin : createReadStream(source.file);
@@ -70,6 +76,7 @@ class Checker {
     private readonly hooks: Hooks | undefined,
   ) {
     for (const kind of kinds.map(ownKind)) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
+    this.#report.refused = refusalsOf(kinds);
   }
 
   async add(run: ExportedRun): Promise<void> {

@@ -6,8 +6,8 @@ import type { Kind } from '../kind.js';
 import { ownKind } from '../own-kind.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { checkActors } from './check-actors.js';
-import { checkRuns } from './check-runs.js';
-import { DeployReport } from './report.js';
+import { checkRuns, refusalsOf } from './check-runs.js';
+import { DeployReport, printable } from './report.js';
 
 /** This variable contains a `CheckRequest` in JSON. */
 export const checkVariable = 'POSTHORN_CHECK';
@@ -60,5 +60,7 @@ async function outcomeFor(
   const runs = runSource ? await checkRuns(kinds, runSource, { strict, hooks }) : undefined;
   const runsText = runs?.text ?? (has(WorkflowKind) ? 'runs were not checked: add --runs\n' : '');
   const statesText = states?.text ?? (has(ActorKind) && !skipsStates ? 'states were not checked: add --states\n' : '');
-  return { passed: runs?.passed !== false && !states?.hasFindings, text: runsText + statesText };
+  const refused = runs ? [] : refusalsOf(kinds);
+  const passed = refused.length === 0 && runs?.passed !== false && !states?.hasFindings;
+  return { passed, text: printable(refused) + runsText + statesText };
 }

@@ -16,6 +16,8 @@ export interface VersionUse {
 /** The outcome of `checkRuns`. */
 export class DeployReport {
   passedCount = 0;
+  /** The mistakes for which a worker would refuse the code at its start. */
+  refused: string[] = [];
   /** The runs that would stop, at once or when they compensate. */
   readonly stopping: Finding[] = [];
   /**
@@ -29,14 +31,15 @@ export class DeployReport {
   /** The reason if the check could not be completed. */
   failure: string | undefined;
 
-  /** True if all runs were read, and none would stop. */
+  /** True if the code is accepted, all runs were read, and none would stop. */
   get passed(): boolean {
-    return this.stopping.length === 0 && this.unchecked.length === 0 && this.failure === undefined;
+    return this.refused.length + this.stopping.length + this.unchecked.length === 0 && this.failure === undefined;
   }
 
   /** A line for each finding and each guard, and a summary. */
   get text(): string {
     const lines = [
+      ...this.refused,
       ...this.stopping.map(({ run, reason }) => `${run} would stop: ${reason}`),
       ...this.warnings.map(({ run, reason }) => `${run} may give a wrong result: ${reason}`),
       ...this.unchecked.map(({ run, reason }) => `${run} was not checked: ${reason}`),

@@ -20,7 +20,7 @@ Usage: posthorn check [OPTIONS] [FILE]
   --states EXPORT          Check a file of \`actors export\`, or - for stdin
   --no-states              Check only the runs
 
-If the service is strict, a warning also fails the check.`;
+The check also fails for code that a worker would refuse at its start.`;
 
 const options = {
   url: { type: 'string' },

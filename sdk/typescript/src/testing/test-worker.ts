@@ -1,5 +1,7 @@
+import { checkCode } from '../code-check/check-code.js';
 import { milliseconds } from '../duration.js';
 import type { Kind } from '../kind.js';
+import { logToStderr } from '../log.js';
 import type { Item } from '../wire/items.js';
 import { Worker, type WorkerOptions } from '../worker/worker.js';
 import type { Network } from './network.js';
@@ -25,6 +27,9 @@ export class TestWorker extends PipeTransport {
     // `stop` measures the drain timeout in virtual time.
     const options: WorkerOptions = { ...deployment.options, drainTimeout: '1d', exitOnHang: false };
     this.#worker = new Worker('test', deployment.kinds, this, options, network.environment);
+    const log = options.log ?? logToStderr;
+    this.#worker.refusals = checkCode(deployment.kinds, log);
+    for (const refusal of this.#worker.refusals.values()) log(refusal);
   }
 
   start(becomesCurrent: boolean): Promise<void> {

@@ -57,6 +57,8 @@ export class Worker {
   readonly cache: ExecutionCache;
   readonly strict: boolean;
   readonly drainTimeout: number;
+  /** The reasons why the tasks of these kinds fail. Only a test node runs with refused code. */
+  refusals: ReadonlyMap<string, string> | undefined;
   readonly #options: WorkerOptions;
   readonly #warnings: Warnings;
   readonly #hooks: Hooks | undefined;
@@ -204,13 +206,15 @@ export class Worker {
     const ended = this.#gate ? this.#gate.promise.then(() => this.#run(task)) : this.#run(task);
     ended.then(
       () => task.end(),
-      error => failTask(task, error),
+      error => failTask(task, describeError(error)),
     );
   }
 
   #run(task: Task): Promise<void> {
     const { actor, do: sort } = task.item;
     const kind = this.service.kindOf(actor);
+    const refusal = kind && this.refusals?.get(kind.name);
+    if (refusal) return Promise.resolve(failTask(task, refusal));
     if (kind instanceof ActorKind) {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
         return new ActorTask(kind, task as Task<TurnsItem>, this.#checkReplay).run();
@@ -270,9 +274,8 @@ function exitsOnHang({ exitOnHang }: WorkerOptions): boolean {
 }
 
 /** Ends a task after an error outside of the user's code, such as a history that could not be read. */
-function failTask(task: Task, error: unknown): void {
+function failTask(task: Task, reason: string): void {
   if (!task.isAborted && !task.hasEnded) {
-    const reason = describeError(error);
     task.log(reason);
     task.result(
       task.item.do === 'run'

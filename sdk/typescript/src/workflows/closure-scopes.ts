@@ -1,17 +1,8 @@
-// Reads the variables that a function has captured. Only V8's inspector can do that.
+// Reads the variables of a workflow that one of its functions has captured.
 
-import type { Session } from 'node:inspector';
-import { createRequire } from 'node:module';
-import { runInThisContext } from 'node:vm';
+import { type Scope, scopesOf } from '../inspector.js';
 import type { UserFunction } from '../source-lines.js';
 
-/** An element of `[[Scopes]]`. Its object is a copy, in which a variable that is not initialised is `undefined`. */
-interface Scope {
-  readonly description: string;
-  readonly object: Readonly<Record<string, unknown>>;
-}
-
-const slot = '__posthornClosure';
 const outerScopes = new WeakMap<UserFunction, string[]>();
 
 /**
@@ -19,9 +10,9 @@ const outerScopes = new WeakMap<UserFunction, string[]>();
  * Returns `undefined` if the inspector does not show them.
  */
 export function variablesOf(code: UserFunction, workflow: UserFunction): Map<string, unknown> | undefined {
-  const outer = outerScopes.get(workflow) ?? scopesOf(workflow)?.map(signatureOf) ?? [];
+  const outer = outerScopes.get(workflow) ?? localScopesOf(workflow)?.map(signatureOf) ?? [];
   outerScopes.set(workflow, outer);
-  const scopes = scopesOf(code);
+  const scopes = localScopesOf(code);
   if (!scopes) return undefined;
   const firstOwn = scopes.findIndex((scope, depth) => signatureOf(scope) !== outer[depth]);
   return new Map(firstOwn < 0 ? [] : scopes.slice(firstOwn).flatMap(({ object }) => Object.entries(object)));
@@ -33,35 +24,8 @@ function signatureOf({ description, object }: Scope): string {
 }
 
 /** Returns the scopes of functions and blocks, the outermost first. Returns `undefined` without an inspector. */
-function scopesOf(code: UserFunction): Scope[] | undefined {
-  // The inspector evaluates in the main realm, and a test framework may run the SDK in another.
-  const main: object = runInThisContext('globalThis');
-  const exchange = { code, scopes: undefined as ArrayLike<Scope> | undefined };
-  let session: Session | undefined;
-  try {
-    Reflect.set(main, slot, exchange);
-    session = new (createRequire(process.execPath)('node:inspector').Session)() as Session;
-    session.connect();
-    fetchScopes(session);
-  } catch {
-    return undefined;
-  } finally {
-    session?.disconnect();
-    Reflect.deleteProperty(main, slot);
-  }
-  if (!exchange.scopes) return undefined;
-  return Array.from(exchange.scopes)
-    .filter(({ description }) => /^(Closure|Block|Catch)/.test(description))
+function localScopesOf(code: UserFunction): Scope[] | undefined {
+  return scopesOf(code)
+    ?.filter(({ description }) => /^(Closure|Block|Catch)/.test(description))
     .reverse();
-}
-
-// A session in the same thread opens no port, and answers before `post` returns.
-function fetchScopes(session: Session): void {
-  session.post('Runtime.evaluate', { expression: `${slot}.code`, silent: true }, (_, found) => {
-    session.post('Runtime.getProperties', { objectId: found?.result.objectId ?? '', ownProperties: true }, (_, all) => {
-      const objectId = all?.internalProperties?.find(one => one.name === '[[Scopes]]')?.value?.objectId;
-      const functionDeclaration = `function () { ${slot}.scopes = this; }`;
-      if (objectId) session.post('Runtime.callFunctionOn', { objectId, functionDeclaration, silent: true });
-    });
-  });
 }

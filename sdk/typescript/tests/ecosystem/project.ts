@@ -33,7 +33,7 @@ export class Project {
     this.write('package.json', JSON.stringify({ type }));
     for (const name of ['package.json', 'dist'])
       cpSync(join(sdk, name), join(this.folder, 'node_modules/posthorn', name), { recursive: true });
-    for (const name of ['ws', 'sucrase']) this.#link(join(sdk, 'node_modules'), name);
+    for (const name of ['acorn', 'sucrase', 'ws']) this.#link(join(sdk, 'node_modules'), name);
     for (const name of names) this.#link(libraries, name);
   }
 
