@@ -42,6 +42,12 @@ std::string revision_name(const step_spec& spec) {
   return readable_type(type_text(spec.input->type));
 }
 
+// Returns false for a run of 0.5.0, whose code was allowed to ignore recorded fields.
+bool has_releases(const std::vector<history_entry>& history) {
+  const auto first = std::ranges::find_if(history, [](const auto& entry) { return entry.spec.digest != 0; });
+  return first != history.end() && first->spec.release != 0;
+}
+
 std::string change_in_words(const step_spec& spec, source_line line) {
   const bool is_function = !spec.input && spec.kind != step_kind::answer;
   return "its code gives " + step_in_source(spec, line) +
@@ -167,12 +173,14 @@ void execution::check_recorded_value(const history_entry& entry) {
            place() + ')');
   }
   // Without a note, the field may be one that the code has never had.
-  const bool may_lack_fields = state == layout_state::wider || state == layout_state::unknown;
-  if (rules_.is_check && may_lack_fields && has_unknown_fields(*recorded, own->schema))
+  const bool is_wider = state == layout_state::wider;
+  const bool may_lack_fields = is_wider || (state == layout_state::unknown && rules_.is_check);
+  if (may_lack_fields && has_unknown_fields(*recorded, own->schema))
     report(
         "its history has a value of " + struct_name(own->schema) +
             " with a field that the code ignores. Keep that field in the schema until such runs have ended",
-        /*is_past=*/true);
+        /*is_past=*/!is_wider || !has_releases(history_), place());
+  if (has_stopped()) throw run_stopped{stop_reason_};
 }
 
 // --- oversights ---

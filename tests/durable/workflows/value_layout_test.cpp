@@ -111,15 +111,28 @@ TEST_CASE("only a field that is set counts as unknown", "[layout]") {
   CHECK_FALSE(has_unknown_fields(folder, schema_of<Folder>()));
 }
 
-TEST_CASE("a recorded field that the code lacks is a warning of the check", "[layout]") {
-  const auto code = [](posthorn::workflow&, Deposit::Reader) -> posthorn::flow<> { co_return; };
+TEST_CASE("a recorded field that the code lacks stops a run, unless 0.5.0 has begun it", "[layout]") {
+  const std::uint32_t release = GENERATE(0U, 7U);
+  const auto code = [](posthorn::workflow& w, Deposit::Reader) -> posthorn::flow<> {
+    w.send<Deposit>("seat/1");
+    co_return;
+  };
+  // An empty message has the digest 1.
+  const posthorn::workflows::step_spec sent{
+      .kind = step_kind::send,
+      .name = "seat/1",
+      .input = std::make_shared<const value>(value{capnp::typeId<Deposit>()}),
+      .digest = 1,
+      .release = release};
   const auto parts = posthorn::workflow_kind<Deposit>("run", code).parts();
   const auto replay = [&](const char* json, const std::string& note, bool is_check) -> std::string {
     auto input = from_json<Balance>(json);
     input.type = capnp::typeId<Deposit>();
     execution run{"run/1", &parts.code, {.is_check = is_check}};
     try {
-      run.replay({{.at = 1, .spec = {.input = std::make_shared<const value>(input)}, .note = note}}, 1);
+      run.replay({{.at = 1, .spec = {.input = std::make_shared<const value>(input)}, .note = note},
+                  {history_entry::event::started, 1, 1, sent}},
+                 1);
     } catch (const posthorn::run_stopped&) {
       return "stop: " + run.reason_of_exception();
     }
@@ -129,8 +142,9 @@ TEST_CASE("a recorded field that the code lacks is a warning of the check", "[la
   const auto* const with_field = R"({"transfers":1})";
   const std::string text = "its history has a value of Deposit with a field that the code ignores";
   const auto wider = layout_note(schema_of<Balance>());
-  CHECK(replay(with_field, wider, false) == "");
-  CHECK_THAT(replay(with_field, wider, true), ContainsSubstring("warning: " + text));
+  CHECK(replay(with_field, wider, false).starts_with("stop: " + text) == (release != 0));
+  CHECK_THAT(replay(with_field, wider, true),
+             ContainsSubstring((release != 0 ? "stop: " : "warning: ") + text));
   CHECK(replay(R"({"amount":1})", wider, true) == "");
   // The sender was newer, and the code has never had the field.
   CHECK(replay(with_field, layout_note(schema_of<Deposit>()), true) == "");
