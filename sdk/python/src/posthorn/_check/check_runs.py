@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import TextIO, TypeAlias
 
 from .._client.client import Client
+from .._code_check import refusals_of
 from .._kind import kind_of
 from .._strict import is_strict
 from .._workflows.workflow import Workflow
@@ -58,6 +59,7 @@ class _Checker:
             one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote
         }
         self.report = DeployReport()
+        self.report.refused = [text for texts in refusals_of(self.workflows.values()).values() for text in texts]
         self.versions: Counter[tuple[str, str, int]] = Counter()
 
     def add(self, run: ExportedRun | Finding) -> None:

@@ -31,6 +31,7 @@ class DeployReport:
     """The outcome of `check_runs`. As a string, it has a line for each finding and each guard, and a summary.
 
     Attributes:
+        refused: The mistakes for which a worker would refuse the code.
         stopping: The runs that would stop, at once or when they compensate.
         unchecked: The runs that could not be read, or whose workflow the code lacks.
         failure: The reason if the check could not be completed.
@@ -44,17 +45,19 @@ class DeployReport:
     versions: list[VersionUse] = field(default_factory=list)
     failure: str | None = None
     warnings: list[Finding] = field(default_factory=list)
+    refused: list[str] = field(default_factory=list)
 
     @property
     def passed(self) -> bool:
-        """Is true if all runs were read, and none would stop."""
-        return not self.stopping and not self.unchecked and self.failure is None
+        """Is true if a worker accepts the code, all runs were read, and none would stop."""
+        return not self.refused and not self.stopping and not self.unchecked and self.failure is None
 
     def __bool__(self) -> bool:
         return self.passed
 
     def __str__(self) -> str:
         lines = [
+            *(f"refused: {text}" for text in self.refused),
             *(f"{one.run} would stop: {one.reason}" for one in self.stopping),
             *(f"{one.run} was not checked: {one.reason}" for one in self.unchecked),
             *(f"{one.run} has a warning: {one.reason}" for one in self.warnings),

@@ -4,11 +4,15 @@ import asyncio
 import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import Any
 
+from .._code_check import refusals_of
 from .._duration import milliseconds
+from .._kind import Kind
 from .._wire.items import Item
 from .._worker.dispatcher import Dispatcher
 from .._worker.options import WorkerOptions
+from .._worker.task import Task, logger
 from ._lockstep import CLOSED
 from ._network import Network
 from ._pipe import PipeTransport
@@ -21,6 +25,22 @@ class _Deployment:
     options: WorkerOptions
 
 
+class _Refused(Kind):
+    """Stands for a workflow that the code check has refused. Its runs stop, and the other kinds can be tested."""
+
+    def __init__(self, workflow: Kind, reason: str) -> None:
+        super().__init__(workflow.name, workflow.module)
+        self._workflow = workflow
+        self._reason = reason
+
+    def manifest(self) -> dict[str, Any]:
+        return self._workflow.manifest()
+
+    async def run(self, task: Task) -> None:
+        of_run = {"entries": [], "matched": 0} if task.item["do"] == "run" else {}
+        task.result({"verdict": "stopped", "reason": self._reason, **of_run})
+
+
 class _Worker(PipeTransport):
     """As the transport of its dispatcher, it sees when each task waits or ends."""
 
@@ -29,6 +49,10 @@ class _Worker(PipeTransport):
         self.deployment = deployment
         self._tasks: dict[object, TaskState] = {}
         self.dispatcher = Dispatcher("test", deployment.kinds, self, deployment.options, network.environment)
+        kinds = self.dispatcher.service.kinds
+        for name, texts in refusals_of(kinds.values()).items():
+            kinds[name] = _Refused(kinds[name], reason := "\n".join(texts))
+            logger.error("%s", reason)
 
     async def start(self, becomes_current: bool = False) -> None:
         if not self._is_closed:

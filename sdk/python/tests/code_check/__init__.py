@@ -1,0 +1,1 @@
+"""The check of a workflow's code at the start."""
