@@ -5,10 +5,12 @@ import enum
 import importlib.util
 import itertools
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Mapping, Sequence
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from typing import Any, NamedTuple, TypedDict
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 from hypothesis import strategies as st
 
@@ -36,7 +38,7 @@ def _cases(hint: Any, values: st.SearchStrategy[Any]) -> st.SearchStrategy[Case]
     return values.map(lambda value: Case(hint, value))
 
 
-_ZONES = st.sampled_from([None, UTC, timezone(timedelta(hours=-3, minutes=-30))])
+_ZONES = st.sampled_from([None, UTC, timezone(timedelta(hours=-3, minutes=-30)), ZoneInfo("Europe/Berlin")])
 _TEXTS = st.text(max_size=3) | st.sampled_from(["15", "NaN", "2030-01-02", "\ud83d"])
 _KEYS = st.one_of(
     _cases(str, _TEXTS),
@@ -76,6 +78,10 @@ def _collections(draw: Any, inner: st.SearchStrategy[Case]) -> Case:
         Case(OrderedDict[key_hint, hint], OrderedDict({key: value})),
         Case(Counter[key_hint], Counter([key])),
         Case(Any, defaultdict(list, a=value)),
+        Case(Any, [value, key, value, None, value]),
+        Case(Sequence[hint], (value, value)),
+        Case(Mapping[key_hint, hint], OrderedDict({key: value})),
+        Case(dict[key_hint, int], Counter([key])),
     ]
     return draw(st.sampled_from(choices))
 
@@ -143,6 +149,10 @@ def is_identical(one: Any, other: Any) -> bool:
         return False
     if isinstance(one, set | frozenset):
         return is_identical(sorted(one, key=repr), sorted(other, key=repr))
+    if isinstance(one, datetime | time) and ZoneInfo in (type(one.tzinfo), type(other.tzinfo)):
+        return (one, one.tzinfo, one.fold) == (other, other.tzinfo, other.fold)
+    if isinstance(one, defaultdict) and one.default_factory is not other.default_factory:
+        return False
     if isinstance(one, dict):
         return is_identical(list(one.items()), list(other.items()))
     if isinstance(one, list | tuple | deque):

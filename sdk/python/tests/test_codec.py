@@ -14,6 +14,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
+from textwrap import dedent
+from types import ModuleType
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, NotRequired, TypedDict, TypeVar
 from uuid import UUID
 
@@ -177,7 +179,6 @@ def test_an_error_names_the_field(hint, data, text):
         (Line | Refund, Refund("a", 1), "give them a Literal field"),
         (list[Line] | list[Gift], [Gift("a")], "another member of its union"),
         (list[int] | list[str], ["007"], "another member of its union"),
-        (timedelta | float, timedelta(1), "another member of its union"),
         (deque[int], deque(maxlen=3), "would lose its maxlen"),
         (list[str], "abc", "expected a list"),
         (date, datetime(2030, 1, 2), "expected date"),
@@ -328,10 +329,14 @@ def test_a_model_that_would_come_back_as_another_class_is_not_written():
     paid, refunded = model("Paid", cents=(int, 0)), model("Refunded", cents=(int, 0))
     tipped, renamed = model("Tipped", __base__=paid, tip=(int, 0)), model("Renamed", __base__=paid)
     book = model("Book", days=(dict[str, list[paid]], {}))
-    for hint, value in [(paid, tipped()), (paid | refunded, refunded()), (book, book(days={"a": [tipped()]}))]:
+    for hint, value in [
+        (paid, tipped()),
+        (paid, renamed()),
+        (paid | refunded, refunded()),
+        (book, book(days={"a": [tipped()]})),
+    ]:
         with pytest.raises(EncodeError, match="would be read as a Paid"):
             codec_of(hint).encode(value, "state")
-    assert codec_of(paid).to_json(renamed(), "state") == {"cents": 0}
 
 
 def test_a_model_can_have_bytes_in_the_form_of_other_languages():
@@ -359,3 +364,38 @@ def test_durations_and_instants_are_rounded_up():
             milliseconds(duration)
     with pytest.raises(ValueError, match="no time zone"):
         date_of(datetime(2030, 1, 2))
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="hints are evaluated at once")
+def test_a_hint_without_quotes_may_name_a_later_class_or_an_import_for_type_checkers(posthorn_node, monkeypatch):
+    source = """
+        @posthorn.actor("cart")
+        class Cart:
+            last: Item | None = None
+            limits: typing.ClassVar[list[Unknown]] = []
+
+            def add(self: Unknown, item: Item) -> Cart:
+                self.last = item
+                return self
+
+        def make(session: Unknown) -> Item:
+            return Item("lamp", [])
+
+        @posthorn.workflow("order", signals=[], updates=[])
+        async def order(w: WorkflowContext) -> Cart:
+            return await w.call(Cart.add, "1", await w.step(make, None))
+
+        @dataclasses.dataclass
+        class Item:
+            sku: str
+            parts: list[Part]
+
+        class Part(typing.TypedDict):
+            item: Item
+    """
+    shop = ModuleType("shop")
+    monkeypatch.setitem(sys.modules, "shop", shop)
+    exec(
+        compile("import dataclasses, typing, posthorn" + dedent(source), "shop", "exec", dont_inherit=True), vars(shop)
+    )
+    assert posthorn_node([shop.Cart, shop.order]).call(shop.order, "1").last == shop.Item("lamp", [])

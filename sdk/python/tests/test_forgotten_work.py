@@ -2,14 +2,11 @@
 
 import asyncio
 import contextvars
-import gc
 import inspect
 
 import pytest
 
 import posthorn
-
-pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 
 
 async def charge():
@@ -22,12 +19,6 @@ async def decline():
 
 @posthorn.actor("till", attempts=1)
 class Till:
-    async def forgets_await(self) -> None:
-        charge()
-
-    def forgets_in_a_thread(self) -> None:
-        charge()
-
     async def leaves_a_task(self) -> None:
         asyncio.create_task(charge())  # noqa: RUF006
 
@@ -40,7 +31,6 @@ class Till:
         asyncio.create_task(charge()).cancel()
         asyncio.create_task(charge(), context=contextvars.Context())  # noqa: RUF006
         library["connect"]()
-        gc.collect()
 
 
 library = {"asyncio": asyncio, "charge": charge}
@@ -50,17 +40,13 @@ exec(compile("def connect(): asyncio.create_task(charge())", "/site-packages/poo
 @pytest.mark.parametrize(
     ("handler", "text"),
     [
-        (Till.forgets_await, "the coroutine charge() was never awaited"),
-        (Till.forgets_in_a_thread, "the coroutine charge() was never awaited"),
         (Till.leaves_a_task, "a task was still running"),
         (Till.ignores_a_failure, "no code has read its exception"),
     ],
 )
-def test_a_strict_turn_fails_each_time_and_any_other_warns(handler, text, posthorn_node, caplog):
+def test_a_turn_fails_each_time(handler, text, posthorn_node):
     line = f"at {__file__}:{inspect.getsourcelines(handler)[1] + 1}"
-    posthorn_node([Till], strict=False).call(handler, "1")
-    assert text in caplog.text and line in caplog.text
-    node = posthorn_node([Till], strict=True)
+    node = posthorn_node([Till])
     for _ in range(2):
         with pytest.raises(posthorn.RejectedError) as raised:
             node.call(handler, "1")
@@ -68,25 +54,22 @@ def test_a_strict_turn_fails_each_time_and_any_other_warns(handler, text, postho
 
 
 def test_awaited_work_and_that_of_other_code_is_not_reported(posthorn_node, caplog):
-    node = posthorn_node([Till], strict=False)
-    garbage = [charge()]
-    garbage.append(garbage)
-    del garbage
+    node = posthorn_node([Till])
     node.call(Till.is_careful, "1")
     assert not [one for one in caplog.records if one.name == "posthorn.worker"]
 
 
-def test_a_strict_step_with_one_attempt_fails(posthorn_node):
+def test_a_step_with_one_attempt_fails(posthorn_node):
     attempts = []
 
     async def pay() -> None:
         attempts.append(posthorn.attempt().attempts)
-        charge()
+        asyncio.create_task(charge())  # noqa: RUF006
 
     @posthorn.workflow("order", signals=[], updates=[])
     async def order(w: posthorn.WorkflowContext) -> None:
         await w.with_options(attempts=1).step(pay)
 
-    with pytest.raises(posthorn.RejectedError, match=r"charge\(\) was never awaited"):
-        posthorn_node([order], strict=True).call(order, "1")
+    with pytest.raises(posthorn.RejectedError, match="a task was still running"):
+        posthorn_node([order]).call(order, "1")
     assert attempts == [0]

@@ -1,15 +1,12 @@
-"""Any value comes back as it went in. Otherwise strict code refuses it, and other code warns."""
+"""Any value comes back as it went in. Otherwise it is refused."""
 
 import itertools
-import logging
 from contextlib import suppress
 
 import pytest
 
 import posthorn
-from posthorn import _strict
-from posthorn._codec import codec_of, instances
-from posthorn._strict import Strictness, WarningLog, strictness
+from posthorn._codec import codec_of, instances, trailer
 
 hypothesis = pytest.importorskip("hypothesis")
 
@@ -30,33 +27,34 @@ def for_all_cases(check, count, shrinks=True):
 def check_codecs(case, outcomes):
     """Adds to `outcomes` how many of the uses have kept the value."""
     kept = 0
-    for use, is_strict in itertools.product([{}, {"use": "reply"}, {"keeps_unknown": True}], [True, False]):
-        codec, warnings = codec_of(case.hint, **use), []
-        token = strictness.set(Strictness(is_strict, warnings.append))
+    for use in ({}, {"use": "reply"}, {"keeps_unknown": True}):
+        codec = codec_of(case.hint, **use)
         try:
             body = codec.encode(case.value, "value")
         except posthorn.EncodeError:
             continue
-        finally:
-            strictness.reset(token)
-        assert not (is_strict and warnings)
-        if not warnings:
-            assert is_identical(codec.decode(body, "value"), case.value), "it has changed in silence"
-            kept += 1
+        assert is_identical(codec.decode(body, "value"), case.value), "it has changed in silence"
+        kept += 1
     outcomes.append(kept)
 
 
 def test_a_codec_keeps_a_value_or_says_that_it_cannot():
     outcomes = []
-    for_all_cases(lambda case: check_codecs(case, outcomes), 250)
+    for_all_cases(lambda case: check_codecs(case, outcomes), 600)
     # Refusing every value would also pass.
-    assert outcomes.count(6) > len(outcomes) / 4
+    assert outcomes.count(3) > len(outcomes) / 2
 
 
 def test_the_property_finds_a_subclass_that_is_read_as_its_base(monkeypatch):
     monkeypatch.setattr(instances.Instance, "_check_subclass", lambda *_: None)
     with pytest.raises(AssertionError, match="changed in silence"):
-        for_all_cases(lambda case: check_codecs(case, []), 250, shrinks=False)
+        for_all_cases(lambda case: check_codecs(case, []), 600, shrinks=False)
+
+
+def test_the_property_finds_a_trailer_that_is_not_read(monkeypatch):
+    monkeypatch.setattr(trailer, "_branch", lambda *_: {})
+    with pytest.raises(AssertionError, match="changed in silence"):
+        for_all_cases(lambda case: check_codecs(case, []), 600, shrinks=False)
 
 
 def kinds_for(hint, value, seen):
@@ -95,18 +93,14 @@ def kinds_for(hint, value, seen):
     return Keeper, reader, signal
 
 
-@pytest.mark.parametrize("is_strict", [True, False])
-def test_states_maps_messages_and_results_keep_a_value_or_say_that_they_cannot(
-    is_strict, posthorn_node, caplog, monkeypatch
-):
+def test_states_maps_messages_and_results_keep_a_value_or_say_that_they_cannot(posthorn_node, caplog, monkeypatch):
     monkeypatch.setattr(posthorn.Signal, "defined", {})
-    node, kept = posthorn_node(kinds_for(int, 0, [])[:2], strict=is_strict), set()
+    node, kept = posthorn_node(kinds_for(int, 0, [])[:2]), set()
 
     def check(case):
         seen = []
         keeper, reader, signal = kinds_for(case.hint, case.value, seen)
         node.deploy([keeper, reader])
-        monkeypatch.setattr(_strict, "_client_warnings", WarningLog(logging.getLogger("posthorn.client")))
         places = {
             "state": lambda id: (node.call(keeper.keep, id), node.call(keeper.look, id)),
             "map": lambda id: (node.call(keeper.put, id), node.call(keeper.look, id)),
@@ -122,8 +116,7 @@ def test_states_maps_messages_and_results_keep_a_value_or_say_that_they_cannot(
             with suppress(posthorn.EncodeError, posthorn.RejectedError, posthorn.DecodeError):
                 use(str(next(_numbers)))
                 is_refused = False
-            is_warned = not is_strict and "would change" in caplog.text
-            if not (is_warned or is_refused or "cannot be stored" in caplog.text):
+            if not (is_refused or "cannot be stored" in caplog.text):
                 # A replay reads the value again.
                 assert seen and all(is_identical(one, case.value) for one in seen), f"it has changed in the {place}"
                 kept.add(place)

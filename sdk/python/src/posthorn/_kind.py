@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVar
 
 from ._arguments import check_options, check_string
-from ._codec import ANY, BY_NAME, Codec, Signature
+from ._codec import BY_NAME, Signature, plain_json
 from ._duration import Duration, milliseconds
 from ._output import Output
 
@@ -129,12 +129,13 @@ def message(handler: Callable[Concatenate[Any, P], object], /, *args: P.args, **
 
 
 def untyped_message(type: str, value: object = None) -> Message:
-    return Message(check_string(type, "the type of a message"), message_json(value, BY_NAME))
+    body = b"{}" if value is None else BY_NAME.encode(value, "message")
+    return Message(check_string(type, "the type of a message"), body)
 
 
-def message_json(value: object, codec: Codec[Any] = ANY) -> bytes:
-    """Encodes a message without a type hint. A missing one is an empty object."""
-    return b"{}" if value is None else codec.encode(value, "message")
+def message_json(value: object) -> bytes:
+    """Encodes a message for an exchange. A missing one is an empty object."""
+    return b"{}" if value is None else plain_json(value, "message")
 
 
 def publication(exchange: str, routing_key: str, type: str | None) -> dict[str, Any]:

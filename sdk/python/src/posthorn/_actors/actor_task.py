@@ -175,11 +175,11 @@ class ActorTask:
         )
 
     def _success(self, method: Method, turn: Recorder, state: object, result: object) -> tuple[Item, bool]:
+        if turn.maps:
+            turn.store_changed_values()
         turn.is_open = False
         if turn.work:
             turn.work.check()
-        if turn.copies:
-            turn.copies.check(state, method.function)
         turn.check_writes_after_forget()
         reply = turn.bodies.add(_reply_of(method, turn, result), "the result")
         fields = {"verdict": "done", "reply": reply, "effects": turn.effects or None, "b": turn.bodies.all}

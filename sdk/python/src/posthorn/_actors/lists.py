@@ -9,7 +9,7 @@ from decimal import Decimal
 from typing import Any, TypeAlias
 
 from .._arguments import check_string
-from .._codec import ANY, dump_json
+from .._codec import dump_json, plain_json
 from .._duration import date_of
 
 SortKey: TypeAlias = float | Decimal | date
@@ -64,7 +64,7 @@ def index_of_list(name: str, function: Callable[[Any], object]) -> Callable[[Any
             raise TypeError(f"the list '{name}' must return a posthorn.ListEntry or None, not {type(entry).__name__}")
         value = check_string(entry.value, f"the value {of_list}", _VALUE_SIZE_MAX)
         sort = sort_number(entry.sort, f"the sort key {of_list}")
-        row = ANY.encode(entry.row, f"row {of_list}")
+        row = plain_json(entry.row, f"row {of_list}")
         if len(row) > _ROW_SIZE_MAX:
             raise ValueError(f"the row {of_list} has {len(row)} bytes, but may have at most {_ROW_SIZE_MAX}")
         return (b'{"value":%b,"sort":%b,"row":%b}' % (dump_json(value), dump_json(sort), row)).decode()

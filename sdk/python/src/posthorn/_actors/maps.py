@@ -2,15 +2,14 @@
 
 from collections.abc import AsyncIterator, Collection, Iterator
 from functools import cached_property
-from typing import Any, Generic, TypeVar, get_args, overload
+from typing import Any, Generic, TypeVar, cast, get_args, overload
 
 from .._arguments import check_integer, check_string
 from .._codec import Codec, codec_of
 from .._codec.hints import resolve_in
 from .._codec.parts import is_mutable
-from .._source_lines import line_in_task
 from .._wire.items import body_at
-from .map_copies import Copy, MapCopies
+from ..errors import EncodeError
 from .recorder import MapWrites, Recorder, current_recorder
 
 V = TypeVar("V")
@@ -19,14 +18,17 @@ D = TypeVar("D")
 _KEY_SIZE_MAX = 200
 _PAGE_SIZE = 100
 _READ_COUNT_MAX = 1000
+_HELD_SIZE_MAX = 64 << 20
+# An object takes memory even if its JSON is short.
+_HELD_OVERHEAD = 100
 
 
 class Map(Generic[V]):
     """A collection of an actor that is stored entry by entry, and so may be large.
 
     Keys are strings of 1 to 200 bytes, in sorted order. Writes are committed with the turn, and its own reads see them
-    at once. A read returns a copy, so assign a changed value again: a strict service fails the turn otherwise. A read
-    waits for the node, so an `async def` handler uses `aget`, `apage` and `aitems`.
+    at once. So are changes to a value that the turn has read or assigned. A read waits for the node, so an `async def`
+    handler uses `aget`, `apage` and `aitems`.
 
     Example:
         @posthorn.actor("cart")
@@ -45,21 +47,28 @@ class Map(Generic[V]):
     def __setitem__(self, key: str, value: V) -> None:
         body = self._codec.encode(value, self._what)
         self._turn.record("put", body, map=self._name, key=_check_key(key))
-        self._replace(key, body)
-        self._watch(key, value, body)
+        writes = self._writes
+        writes.entries[key] = body
+        earlier = writes.held.pop(key, None)
+        if is_mutable(value):
+            # A loop may fill one object again and again, so an assigned object belongs only to its last key.
+            if (last := writes.assigned.get(id(value))) in writes.held and writes.held[last][0] is value:
+                del writes.held[last]
+            if last or earlier is None or earlier[0] is not value:
+                writes.assigned[id(value)] = key
+            writes.held[key] = value, body
 
     def __delitem__(self, key: str) -> None:
         """Does nothing if the key is missing."""
         self._turn.record("erase", map=self._name, key=_check_key(key))
-        self._replace(key, None)
+        self._writes.entries[key] = None
+        self._writes.held.pop(key, None)
 
     def clear(self) -> None:
         """Removes all entries."""
         turn = self._turn
         turn.record("clear", map=self._name)
         turn.maps[self._name] = MapWrites(is_cleared=True)
-        if turn.copies:
-            turn.copies.clear(self._name)
 
     def __getitem__(self, key: str) -> V:
         body = self._turn.wait(self._find(key))
@@ -71,7 +80,11 @@ class Map(Generic[V]):
         return self._turn.wait(self._find(key)) is not None
 
     def __iter__(self) -> Iterator[str]:
-        return (key for key, _ in self.items())
+        after: str | None = ""
+        while after is not None:
+            page = self._turn.wait(self._page(after, _PAGE_SIZE))
+            after = _next_start(page)
+            yield from page
 
     def __bool__(self) -> bool:
         return bool(self._turn.wait(self._page("", 1)))
@@ -136,19 +149,37 @@ class Map(Generic[V]):
         return self._turn.maps.setdefault(self._name, MapWrites())
 
     def _value_of(self, key: str, body: bytes) -> V:
+        turn, writes = self._turn, self._writes
+        if key in writes.held:
+            return cast(V, writes.held[key][0])
         value = self._codec.decode(body, self._what)
-        self._watch(key, value, body)
+        # Another task of the handler may have replaced the entry during the read.
+        is_current = writes.entries.get(key, None if writes.is_cleared else body) is body
+        if is_current and turn.of != "query" and is_mutable(value):
+            turn.held_size += len(body) + _HELD_OVERHEAD
+            if turn.held_size > _HELD_SIZE_MAX:
+                raise RuntimeError(
+                    "the turn has read more than 64 MiB of values from its maps, which it must keep to store their "
+                    "changes: read them in a query, or page by page in several turns"
+                )
+            writes.assigned.pop(id(value), None)
+            writes.held[key] = value, body
         return value
 
-    def _watch(self, key: str, value: V, body: bytes) -> None:
-        if is_mutable(value) and (turn := self._turn).of != "query":
-            turn.copies = turn.copies or MapCopies()
-            turn.copies.add(Copy(self._name, key, value, body, self._codec, line_in_task()))
+    def _store_changes(self, turn: Recorder, writes: MapWrites) -> None:
+        for key, (value, body) in writes.held.items():
+            # Other code may have written the same value in another form.
+            if (form := self._form(value)) != body and form != self._form(self._codec.decode(body, self._what)):
+                body = writes.entries[key] = self._codec.encode(cast(V, value), self._what, turn.handler)
+                writes.held[key] = value, body
+                turn.record("put", body, map=self._name, key=key)
 
-    def _replace(self, key: str, body: bytes | None) -> None:
-        self._writes.entries[key] = body
-        if copies := self._turn.copies:
-            copies.replace_entry(self._name, key)
+    def _form(self, value: Any) -> object:
+        """A value that cannot be stored fails the turn only if the turn has changed it."""
+        try:
+            return self._codec.encode(value, self._what)
+        except EncodeError:
+            return self._codec.with_defaults(value, self._what)
 
     async def _page(self, after: str, count: int) -> dict[str, bytes]:
         check_string(after, "'after'", _KEY_SIZE_MAX)

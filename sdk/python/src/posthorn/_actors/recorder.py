@@ -13,7 +13,6 @@ from .._wire.items import Bodies, Item, without_none
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import EncodeError
-from .map_copies import MapCopies
 from .method import Method
 
 if TYPE_CHECKING:
@@ -29,9 +28,15 @@ _WRITE_AFTER_FORGET = (
 
 @dataclass
 class MapWrites:
-    """A deleted key has the value `None`."""
+    """In `entries`, a deleted key has the value `None`.
+
+    `held` has the mutable values that the handler has read or assigned, each with the body that the map has for it.
+    `assigned` has the last key of each one that it has only assigned, by its `id`.
+    """
 
     entries: dict[str, bytes | None] = field(default_factory=dict)
+    held: dict[str, tuple[object, bytes]] = field(default_factory=dict)
+    assigned: dict[int, str] = field(default_factory=dict)
     is_cleared: bool = False
 
 
@@ -39,7 +44,7 @@ class Recorder:
     """It is the scope of a running handler."""
 
     # Few turns need these.
-    copies: MapCopies | None = None
+    held_size = 0
     work: ForgottenWork | None = None
     has_read_user = False
     state: object = None
@@ -86,7 +91,12 @@ class Recorder:
         self.replies_later |= do in ("defer", "stash")
         self.ends_task |= do in ("unstash", "forget")
 
+    def store_changed_values(self) -> None:
+        for name, writes in self.maps.items():
+            self.kind.maps[name]._store_changes(self, writes)
+
     def forget(self) -> None:
+        self.store_changed_values()
         self.record("forget")
         self._at_forget = self._at_forget or (self._snapshot(), len(self.effects))
 

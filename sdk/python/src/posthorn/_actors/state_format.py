@@ -8,11 +8,13 @@ from functools import cached_property, partial
 from typing import Any, NamedTuple, TypeAlias
 
 from .._arguments import check_integer
-from .._codec import ANY, Codec, codec_of
-from .._codec.instances import attributes_of
-from .._codec.parts import is_mutable
+from .._codec import ANY, Codec, codec_of, parse_json
+from .._codec.hints import annotations_of
+from .._codec.parts import attributes_of, is_mutable
 from .._codec.records import Field, Record
+from .._codec.trailer import tree_in, with_marks
 from .._source_lines import line_of_function, with_line
+from ..errors import EncodeError
 from .maps import Map
 
 Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
@@ -59,7 +61,7 @@ class StateFormat:
             self.parse(body) if version == self.version else self._codec.from_json(copy.deepcopy(data), "state")
             for _ in range(2)
         )
-        record, stored = self._codec.converter, ANY.decode(body, "state")
+        record, stored = self._codec.converter, parse_json(body)
         fields = record.fields if isinstance(record, Record) else []
         dropped = [field for field in fields if field.key in stored and field.key not in data]
         first, second = (self._codec.with_defaults(one, "state") for one in (state, again))
@@ -71,7 +73,7 @@ class StateFormat:
         )
 
     def dump(self, state: object, handler: object = None) -> bytes:
-        """A warning about the state names the line of the handler."""
+        """An error about the state names the line of the handler."""
         if not self._attributes.issuperset(state.__dict__):
             name = min(vars(state).keys() - self._attributes)
             raise TypeError(f"self.{name} would be lost: declare it in {self._class.__name__} with a type hint")
@@ -87,11 +89,14 @@ class StateFormat:
     def _migrated(self, body: bytes, version: int) -> Any:
         if version > self.version:
             raise ValueError(f"the state has version {version}, but the code has only {self.version}")
-        data = ANY.decode(body, "state")
+        # A migration sees plain JSON, whose parts keep their marks wherever it moves them.
+        data = with_marks(parse_json(body), tree_in(body))
         for target in range(version + 1, self.version + 1):
             if target not in self._migrations:
                 raise LookupError(f"the state has version {version}: add a migration to version {target}")
-            data = codec_of(dict).with_defaults(self._migrations[target](data), f"result of the migration to {target}")
+            data = ANY.to_json(self._migrations[target](data), what := f"result of the migration to {target}")
+            if not isinstance(data, dict):
+                raise EncodeError(f"invalid {what}: expected an object")
         return data
 
 
@@ -111,7 +116,7 @@ def _differs(field: Field, stored: dict[str, Any], state: object) -> bool:
 def _make_dataclass(cls: type) -> None:
     if any("__init__" in vars(base) and "__dataclass_fields__" not in vars(base) for base in cls.__mro__[:-1]):
         raise TypeError(f"the actor {cls.__name__} cannot have or inherit __init__: give its fields defaults")
-    for name, hint in inspect.get_annotations(cls).items():
+    for name, hint in annotations_of(cls).items():
         default = vars(cls).get(name)
         if default is not None and default.__hash__ is None and not _is_class_variable(hint):
             setattr(cls, name, dataclasses.field(default_factory=partial(copy.deepcopy, default)))
@@ -139,7 +144,7 @@ def _class_attributes(cls: type) -> Iterator[tuple[type, str, object]]:
     for base in cls.__mro__:
         for name, value in vars(base).items():
             is_constant = name.isupper() or name.startswith("__")
-            if not is_constant and not _is_class_variable(inspect.get_annotations(base).get(name)):
+            if not is_constant and not _is_class_variable(annotations_of(base).get(name)):
                 yield base, name, value
 
 

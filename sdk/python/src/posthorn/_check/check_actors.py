@@ -7,6 +7,7 @@ from .._actors.actor_kind import ActorKind
 from .._arguments import check_integer, check_strict
 from .._client.actor_lines import LineReader, LineSource, exact_json, lines_of, parse_exactly, problem_of
 from .._client.client import Client
+from .._codec.trailer import trailer_of
 from .._kind import kind_of
 from .._source_lines import describe_error
 from ..errors import ExportError, ForbiddenError, NotFoundError
@@ -81,13 +82,13 @@ class _Checker:
         reader = LineReader()
         for text in filter(None, map(reader.add, lines)):
             try:
-                actor, state, version, maps = _parts_of(text)
+                actor, state, version, line = _parts_of(text)
             except ValueError as error:
                 raise ValueError(f"line {reader.number} of the export is invalid: {error}") from None
             if kind := self._kinds.get(actor.partition("/")[0]):
                 self._check(kind, actor, state, kind.state.version if version is None else version)
                 if kind.maps:
-                    self._check_maps(kind, actor, maps)
+                    self._check_maps(kind, actor, line.get("maps"), line.get("mapTypes") or {})
             else:
                 self.report.other_count += 1
 
@@ -109,7 +110,7 @@ class _Checker:
             if path in report.ignored or len(report.ignored) < _IGNORED_FIELDS_MAX:
                 report.ignored.setdefault(path, IgnoredField(0, actor)).count += 1
 
-    def _check_maps(self, kind: ActorKind, actor: str, maps: Any) -> None:
+    def _check_maps(self, kind: ActorKind, actor: str, maps: Any, types: Any) -> None:
         report = self.report.kinds[kind.name]
         if not isinstance(maps, dict):
             report.without_maps_count += 1
@@ -119,14 +120,14 @@ class _Checker:
                 report.ignored_maps.setdefault(name, IgnoredField(0, actor)).count += 1
                 continue
             try:
-                for value in entries.values():
-                    declared._codec.decode(exact_json(value).encode(), declared._what)
+                for key, value in entries.items():
+                    declared._codec.decode(_body_of(value, types.get(name, {}).get(key)), declared._what)
             except Exception as error:
                 report.failures.setdefault(actor, describe_error(error))
 
 
 def _parts_of(text: str) -> tuple[str, bytes | None, int | None, Any]:
-    """Returns the name, the state, the version and the maps. A state in Cap'n Proto is None."""
+    """Returns the name, the state, the version and the whole line. A state in Cap'n Proto is None."""
     if problem := problem_of(text):
         raise ValueError(problem)
     try:
@@ -136,4 +137,8 @@ def _parts_of(text: str) -> tuple[str, bytes | None, int | None, Any]:
     if not isinstance(line, dict) or not isinstance(line.get("actor"), str) or not {"state", "stateBytes"} & {*line}:
         raise ValueError("an object with the fields 'actor' and 'state' is expected")
     version = check_integer(line["version"], "its version", 0) if "version" in line else None
-    return line["actor"], exact_json(line["state"]).encode() if "state" in line else None, version, line.get("maps")
+    return line["actor"], _body_of(line["state"], line.get("types")) if "state" in line else None, version, line
+
+
+def _body_of(value: object, types: object) -> bytes:
+    return exact_json(value).encode() + trailer_of(types)

@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import IO, Any, TypeAlias
 
-from .._codec import ANY
+from .._codec import plain_json
 
 LineSource: TypeAlias = str | os.PathLike[str] | IO[str] | IO[bytes] | Iterable[str | Mapping[str, Any]]
 """A path, an open file, or lines as strings or dictionaries."""
@@ -78,7 +78,7 @@ def exact_json(value: object) -> str:
         return "{" + ",".join(f"{exact_json(key)}:{exact_json(part)}" for key, part in value.items()) + "}"
     if type(value) is list:
         return "[" + ",".join(map(exact_json, value)) + "]"
-    return ANY.encode(value, "state").decode()
+    return plain_json(value, "state").decode()
 
 
 class _LongNumber(float):

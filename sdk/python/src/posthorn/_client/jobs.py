@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, TypeVar
 
-from .._codec import parse_json
+from .._codec import parse_without_types
 from .._duration import Duration, time_limit
 from .._workflows.messages import Signal
 from ..errors import CallTimeoutError
@@ -98,7 +98,7 @@ class AsyncJobs:
     ) -> Job:
         """Sends the same signal to each run."""
         message = Signal.checked(signal).message(value)
-        fields = {"type": message.type, "body": parse_json(message.body)}
+        fields = {"type": message.type, "body": parse_without_types(message.body, "signal")}
         return await self._create(workflow, where, id, action="signal", signal=fields)
 
     async def get(self, id: str) -> Job:

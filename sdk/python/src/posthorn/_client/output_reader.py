@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from .._arguments import check_string
+from .._codec import dump_json
+from .._codec.trailer import TRAILER
 from .._output import Output, output_of
 from .._wire.items import Item
 from ..errors import RejectedError
@@ -73,7 +75,7 @@ class AsyncOutputReader(AsyncPolls[OutputEvent[T]]):
             cursor = self._cursor = event["cursor"]
             match event["type"]:
                 case "value":
-                    value = self._output._decode(exact_json(event["value"]).encode())
+                    value = self._output._decode((exact_json(event["value"]) + event.get("trailer", "")).encode())
                     return (OutputValue(value, event["attempt"], cursor),)
                 case "retract":
                     return (OutputRetract(event["attempt"], cursor),)
@@ -82,7 +84,9 @@ class AsyncOutputReader(AsyncPolls[OutputEvent[T]]):
         return None
 
     def _receive(self, reply: Item) -> None:
-        self._events += parse_exactly((body_of(reply) or b"[]").decode())
+        # The trailer of a value ends its event, and becomes a field of it. No string in JSON has a raw tab.
+        body = TRAILER.sub(lambda found: b',"trailer":' + dump_json(found[0].decode()), body_of(reply) or b"[]")
+        self._events += parse_exactly(body.decode())
         if self._events:
             self._after = self._events[-1]["cursor"]
 

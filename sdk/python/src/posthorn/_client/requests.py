@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Unpack
 
 from .. import errors
-from .._codec import ANY
+from .._codec import ANY, plain_json, without_trailer
 from .._duration import delay_of
 from .._hooks import Hooked, HookInfo
 from .._kind import Message
@@ -165,8 +165,8 @@ def body_of(reply: Item) -> bytes | None:
 
 def object_of(fields: dict[str, Any]) -> bytes:
     """Encodes the fields that are not None."""
-    return ANY.encode(without_none(fields), "arguments")
+    return plain_json(without_none(fields), "arguments")
 
 
 def json_of(reply: Item) -> Any:
-    return ANY.decode(body_at(reply, reply.get("body")), "reply")
+    return ANY.decode(without_trailer(body_at(reply, reply.get("body")) or b""), "reply")

@@ -227,5 +227,4 @@ class Run(Blocking[AsyncRun[R]]):
 
 
 def _progress_in(hint: Any, body: bytes | None) -> Any:
-    data = ANY.decode(body, "reply")
-    return None if data is None else codec_of(hint).from_json(data, "progress")
+    return None if body in (None, b"", b"null") else codec_of(hint).decode(body, "progress")

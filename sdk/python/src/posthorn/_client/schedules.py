@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Any, Literal, TypeAlias
 from zoneinfo import ZoneInfo
 
-from .._codec import parse_json
+from .._codec import parse_without_types
 from .._duration import Duration, milliseconds
 from .._kind import Message
 from .._workflows.messages import Signal
@@ -98,7 +98,7 @@ class AsyncSchedules:
         """
         if isinstance(input, Message):
             type = input.type if type is None and workflow is None else type
-            input = parse_json(input.body)
+            input = parse_without_types(input.body, "input")
         return await self._change(
             "put",
             name,

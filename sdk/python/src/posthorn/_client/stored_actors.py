@@ -28,11 +28,17 @@ _ERRORS = {"conflict": ConflictError, "forbidden": ForbiddenError, "unavailable"
 
 @dataclass(frozen=True)
 class StoredActor:
-    """A state as it is stored: plain JSON, which is not migrated. `tag` is a hash of the state and its version."""
+    """A state as it is stored: plain JSON, which is not migrated.
+
+    Attributes:
+        tag: A hash of the state and its version.
+        types: Names the types that the JSON does not show, such as time zones. Pass it to `put` for a copy.
+    """
 
     state: Any
     version: int
     tag: str
+    types: Any = None
 
 
 @dataclass
@@ -73,7 +79,7 @@ class AsyncActors:
         line = parse_exactly(page["lines"][0])
         if "state" not in line:
             raise InvalidError(f"the state of '{name}' has no exact form in JSON: use export")
-        return StoredActor(line["state"], line["version"], line["tag"])
+        return StoredActor(line["state"], line["version"], line["tag"], line.get("types"))
 
     async def put(
         self,
@@ -83,6 +89,7 @@ class AsyncActors:
         *,
         version: int,
         if_tag: str | None = None,
+        types: object = None,
         reason: str | None = None,
         allow_unknown_fields: bool = False,
     ) -> str:
@@ -91,12 +98,15 @@ class AsyncActors:
         Args:
             version: The version that `state` has. An older one is migrated.
             if_tag: The tag from `get`. If the actor has another one by now, this raises `ConflictError`.
+            types: The types from `get`. Default: with `if_tag` the stored ones, and otherwise none.
             reason: The audit log has it.
             allow_unknown_fields: Accepts fields that the kind's code would not read.
         """
         name = address_of(kind, id)
         condition = {} if if_tag is None else {"ifTag": check_string(if_tag, "'if_tag'")}
         line = {"actor": name, "version": check_integer(version, "the version", 0), "state": state, **condition}
+        if types is not None:
+            line["types"] = types
         options: ImportOptions = {"replace": if_tag is None, "allow_unknown_fields": allow_unknown_fields}
         if reason is not None:
             options["reason"] = reason

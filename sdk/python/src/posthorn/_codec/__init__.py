@@ -1,7 +1,7 @@
 """Converts between Python values and JSON, with type hints as the schema."""
 
-from .codec import ANY, BY_NAME, Codec, codec_of
-from .hints import JsonName
+from .codec import ANY, BY_NAME, Codec, codec_of, parse_without_types, plain_json
+from .hints import JsonName, signature_of
 from .losses import is_past, refuse
 from .parts import unshared
 from .signature import Signature, result_codec
@@ -20,8 +20,11 @@ __all__ = [
     "is_past",
     "keep_unset",
     "parse_json",
+    "parse_without_types",
+    "plain_json",
     "refuse",
     "result_codec",
+    "signature_of",
     "unshared",
     "without_trailer",
 ]

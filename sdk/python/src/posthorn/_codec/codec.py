@@ -1,5 +1,6 @@
 """Encodes and decodes the bodies of one type."""
 
+import json
 from functools import lru_cache
 from types import NoneType
 from typing import Any, Generic, Literal, TypeVar, cast
@@ -9,7 +10,9 @@ from ..errors import DecodeError, EncodeError
 from .compiler import UNTYPED, Compiler
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import Loss, refuse, tolerating
+from .marks import last_mark
 from .text import dump_json, json_text, literals, parse_json, parse_with_literals
+from .trailer import needs_marks, trailer_of, tree_in, tree_of, with_marks, without_trailer
 from .unset_fields import Unset, unset_form
 
 T = TypeVar("T")
@@ -18,8 +21,8 @@ T = TypeVar("T")
 class Codec(Generic[T]):
     """In all methods, `what` names the value in an error, such as "message" or "state".
 
-    A value that would come back changed is an `EncodeError` in strict code, and gets a warning in any other. The text
-    names the user's line that is running, or else the line of the function `source`.
+    A value that would come back changed is an `EncodeError`. Its text names the user's line that is running, or else
+    the line of the function `source`.
     """
 
     __slots__ = ("_has_decimals", "_source", "_unset", "converter")
@@ -42,19 +45,22 @@ class Codec(Generic[T]):
         return Codec(self.converter, unset, self._has_decimals, self._source)
 
     def encode(self, value: T, what: str, source: object = None) -> bytes:
+        before = last_mark.get()
         data = (self.to_json if self._unset is None else self._with_unset_form)(value, what, source)
         try:
-            return json_text(data).encode()
+            text = json_text(data).encode()
         except UnicodeEncodeError:
-            return self._without_surrogates(data, what, source)
+            problem = "a string has half of a surrogate pair, which would become U+FFFD: replace it, or use bytes"
+            self._refuse(what, problem, source)
+            text = dump_json(data)
+        if last_mark.get() is before or not (tree := tree_of(data)):
+            return text
+        return text + trailer_of({"py": tree})
 
     def encode_result(self, value: T, what: str) -> bytes | None:
         """A result of `None` has no body."""
-        data = (self.to_json if self._unset is None else self._with_unset_form)(value, what, None)
-        try:
-            return None if data is None else json_text(data).encode()
-        except UnicodeEncodeError:
-            return self._without_surrogates(data, what, None)
+        body = self.encode(value, what)
+        return None if body == b"null" else body
 
     def decode(self, body: bytes | None, what: str) -> T:
         """A missing body is `None` if the type allows that, or else an empty object. The type `None` takes any body."""
@@ -62,7 +68,9 @@ class Codec(Generic[T]):
             return self.from_json(None if self.converter.accepts(None) else {}, what)
         try:
             data, numbers = parse_with_literals(body) if self._has_decimals else (parse_json(body), None)
-        except ValueError as error:
+            if body[-1] in b" \t":
+                data = with_marks(data, tree_in(body))
+        except (ValueError, RecursionError) as error:
             raise DecodeError(f"the {what} is not JSON: {error}") from None
         if not numbers:
             return self.from_json(data, what)
@@ -73,21 +81,21 @@ class Codec(Generic[T]):
             literals.reset(token)
 
     def to_json(self, value: T, what: str, source: object = None) -> Any:
+        """Returns JSON data with its marks."""
         try:
             return self.converter.encode(value)
         except Loss as loss:
-            data = self.with_defaults(value, what)
+            data = self._converted(value, what)
             self._refuse(what, str(loss), source)
             return data
         except (Mismatch, ValueError, OverflowError, RecursionError) as error:
             raise _encode_error(what, error) from None
 
     def with_defaults(self, value: T, what: str) -> Any:
-        """Returns the JSON data with all fields. It neither warns nor refuses if that would come back changed."""
-        try:
-            return tolerating(self.converter.encode, value)
-        except (Mismatch, ValueError, OverflowError, RecursionError) as error:
-            raise _encode_error(what, error) from None
+        """Returns plain JSON data with all fields, also if that would come back changed."""
+        before = last_mark.get()
+        data = self._converted(value, what)
+        return data if last_mark.get() is before else json.loads(json_text(data))
 
     def from_json(self, data: Any, what: str) -> T:
         try:
@@ -101,17 +109,18 @@ class Codec(Generic[T]):
         """Returns the JSON Schema for OpenAPI, unless the type is `Any` or `None`."""
         return None if self.converter.exact is NoneType else SchemaWriter().of(self.converter) or None
 
+    def _converted(self, value: T, what: str) -> Any:
+        try:
+            return tolerating(self.converter.encode, value)
+        except (Mismatch, ValueError, OverflowError, RecursionError) as error:
+            raise _encode_error(what, error) from None
+
     def _with_unset_form(self, value: T, what: str, source: object) -> Any:
         token = unset_form.set(self._unset or Unset.WRITTEN)
         try:
             return self.to_json(value, what, source)
         finally:
             unset_form.reset(token)
-
-    def _without_surrogates(self, data: object, what: str, source: object) -> bytes:
-        problem = "a string has half of a surrogate pair, which would become U+FFFD: replace it, or use bytes"
-        self._refuse(what, problem, source)
-        return dump_json(data)
 
     def _refuse(self, what: str, problem: str, source: object) -> None:
         line = line_in_task() or line_of_function(source or self._source)
@@ -122,7 +131,7 @@ class _Unchecked(Codec[Any]):
     __slots__ = ()
 
     def to_json(self, value: Any, what: str, source: object = None) -> Any:
-        return self.with_defaults(value, what)
+        return self._converted(value, what)
 
     def _refuse(self, what: str, problem: str, source: object) -> None:
         return
@@ -133,6 +142,21 @@ ANY: Codec[Any] = _Unchecked(UNTYPED)
 
 BY_NAME: Codec[Any] = _Unchecked(UNTYPED, Unset.OMITTED_IF_NONE)
 """The same for messages to a receiver that is given by its name."""
+
+
+def plain_json(value: object, what: str) -> bytes:
+    """Encodes a value without a trailer, for a reader that gets plain JSON."""
+    return without_trailer(ANY.encode(value, what))
+
+
+def parse_without_types(body: bytes, what: str) -> Any:
+    """Returns the data of a message that the node will parse and print again, which drops its trailer."""
+    if needs_marks(with_marks(data := parse_json(body), tree_in(body))):
+        raise EncodeError(
+            f"the {what} would change, because it is stored as plain JSON: "
+            "give its values hints that name one type each, and pass times as value.astimezone(UTC)"
+        )
+    return data
 
 
 def _encode_error(what: str, error: Exception) -> EncodeError:

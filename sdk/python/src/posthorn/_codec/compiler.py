@@ -1,9 +1,8 @@
 """Compiles a type hint to a converter."""
 
 import dataclasses
-import inspect
 import typing
-from collections import Counter, OrderedDict, abc, deque
+from collections import Counter, OrderedDict, abc
 from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
@@ -12,17 +11,19 @@ from typing import Any, get_args, get_origin
 
 from .containers import Array, Dictionary, FixedArray
 from .converter import Converter, Mismatch, Reference, Schema, SchemaWriter, describe_class
-from .hints import WRAPPERS, field_hint, json_name, layers_of, substitute
+from .hints import WRAPPERS, annotations_of, field_hint, json_name, layers_of, signature_of, substitute
 from .instances import Instance
 from .losses import lose
+from .marks import ARRAYS, DICTIONARIES, Marked, base_of, last_mark, marked, name_in, unmarked
+from .pydantic_marks import ModelMarks
 from .pydantic_types import PydanticType, needs_pydantic
 from .records import Field, Record
-from .scalars import SCALARS, Choice, enum_converter
+from .scalars import NAMED_SCALARS, SCALARS, Choice, enum_converter
 from .unions import Nullable, OneOf
 
 # These two tables map a hint to the class of its decoded values.
 _ARRAYS: dict[object, type] = {
-    **{cls: cls for cls in (list, tuple, set, frozenset, deque)},
+    **{cls: cls for cls in ARRAYS.values()},
     **dict.fromkeys((abc.Sequence, abc.MutableSequence, abc.Collection, abc.Iterable), list),
     **dict.fromkeys((abc.Set, abc.MutableSet), set),
 }
@@ -33,24 +34,47 @@ _DICTIONARIES: dict[object, type] = {
 
 
 class Untyped(Converter):
-    """Encodes a value by its class. Decoding returns plain JSON."""
+    """Encodes a value by its class, and marks it if JSON would bring back another."""
 
     def encode(self, value: Any) -> Any:
         cls: type = type(value)
-        if cls is str:
+        if cls is str or cls is bool or value is None:
             return value
+        if cls is dict or cls is list:
+            before = last_mark.get()
+            data = _converter_of_class(cls).encode(value)
+            return data if last_mark.get() is before else marked(data, "")
         data = _converter_of_class(cls).encode(value)
-        # The converter of `str` returns a subclass as it is.
-        read = str if isinstance(data, str) else type(data)
-        if read is not cls:
-            lose(
-                f"{describe_class(cls)} has no type hint here, so it would come back as {describe_class(read)}: "
-                "add a hint, for which a lambda must become a `def`"
-            )
-        return data
+        if type(data) is cls and (cls is int or cls is float):
+            return data
+        if isinstance(value, Marked):
+            # A migration has passed it on.
+            return marked(data, value.mark)
+        if cls in SCALARS or cls in ARRAYS.values() or (isinstance(value, dict) and name_in(data)):
+            return marked(data, name_in(data) or cls.__name__)
+        read = str if isinstance(data, str) else base_of(data)
+        lose(
+            f"{describe_class(cls)} has no type hint here, so it would come back as {describe_class(read)}: "
+            "add a hint, for which a lambda must become a `def`"
+        )
+        return marked(data, "") if isinstance(data, dict | list) else data
 
     def decode(self, data: Any) -> Any:
-        return data
+        """A part that does not have the form of its mark stays plain JSON."""
+        if not isinstance(data, Marked):
+            return data
+        name = "" if data.mark.startswith("~") else data.mark
+        if isinstance(data, dict):
+            return DICTIONARIES.get(name, dict)({key: self.decode(part) for key, part in data.items()})
+        if (scalar := NAMED_SCALARS.get(name.partition(" ")[0])) and scalar.accepts(unmarked(data)):
+            return scalar.decode(data)
+        if not isinstance(data, list):
+            return unmarked(data)
+        items = [self.decode(item) for item in data]
+        try:
+            return ARRAYS.get(name, list)(items)
+        except TypeError:
+            return items
 
     def schema(self, writer: SchemaWriter) -> Schema:
         return {}
@@ -73,6 +97,16 @@ def _converter_of_class(cls: type) -> Converter:
         raise Mismatch(str(error)) from None
 
 
+@lru_cache(maxsize=1024)
+def _converter_of_field(model: Any, name: str) -> Converter | None:
+    compiler = Compiler()
+    try:
+        converter = compiler.compile(model.model_fields[name].annotation)
+    except TypeError:
+        return None
+    return None if compiler.has_models else converter
+
+
 class Compiler:
     """Raises `TypeError` for a hint that has no form in JSON."""
 
@@ -90,7 +124,7 @@ class Compiler:
             return SCALARS[NoneType]
         if needs_pydantic(hint):
             self.has_decimals = self.has_models = True
-            return PydanticType(hint, UNTYPED, is_stored=self._rest is not None)
+            return PydanticType(hint, ModelMarks(_converter_of_field), is_stored=self._rest is not None)
         if origin in WRAPPERS:
             return self.compile(arguments[0] if arguments else Any)
         if origin is typing.Literal:
@@ -140,14 +174,14 @@ class Compiler:
 
     def _record(self, hint: Any, cls: Any) -> Converter:
         if hasattr(cls, "__required_keys__"):
-            names, required, record = list(cls.__annotations__), cls.__required_keys__, Record(self._rest)
+            names, required, record = list(annotations_of(cls)), cls.__required_keys__, Record(self._rest)
         else:
             names = getattr(cls, "_fields", None) or [field.name for field in dataclasses.fields(cls)]
-            parameters = inspect.signature(cls).parameters
+            parameters = signature_of(cls).parameters
             required = {name for name, parameter in parameters.items() if parameter.default is parameter.empty}
             if extra := required.difference(names):
                 raise TypeError(f"the constructor of {cls.__name__} needs '{min(extra)}', which is not a field")
-            record = Instance(cls, [name for name in names if name not in parameters], self._rest, UNTYPED)
+            record = Instance(cls, [name for name in names if name not in parameters], self._rest)
         self._named[hint] = record
         fields = []
         for name in names:

@@ -8,6 +8,7 @@ from typing import Any
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import lose
+from .marks import ARRAYS, DICTIONARIES, FACTORIES, Marked, marked, name_in, unmarked
 from .scalars import SCALARS
 from .text import dump_json
 
@@ -53,12 +54,18 @@ def _check_subclass(value: object, base: type) -> None:
         _lose_class(value, base)
 
 
+def _name_of_dictionary(value: object) -> str:
+    factory = getattr(value, "default_factory", None)
+    return f"{type(value).__name__} {factory.__name__}" if factory in FACTORIES else type(value).__name__
+
+
 class Array(Converter):
     expected = "a list"
     exact: type
 
     def __init__(self, cls: type, hinted: type, item: Converter) -> None:
         self.exact = cls
+        self._allowed = hinted
         # A set equals a frozenset.
         self._hinted = Set if issubclass(hinted, Set) else hinted
         self._item = item
@@ -73,16 +80,23 @@ class Array(Converter):
             items = sorted(_convert_items(repeat(self._item.encode), value), key=dump_json)
         else:
             raise self.mismatch(value)
-        if type(value) is not self.exact:
-            (_check_subclass if isinstance(value, self._hinted) else _lose_class)(value, self.exact)
+        if type(value) is self.exact:
+            return items
+        if not isinstance(value, self._hinted) or getattr(value, "maxlen", None) is not None:
+            _lose_class(value, self.exact)
+        elif type(value) in ARRAYS.values() and issubclass(type(value), self._allowed):
+            return marked(items, f"~{type(value).__name__}")
+        else:
+            _check_subclass(value, self.exact)
         return items
 
     def decode(self, data: Any) -> Any:
         if not isinstance(data, list):
             raise self.mismatch(data)
         items = _convert_items(repeat(self._item.decode), data)
+        cls = self.exact if type(data) is list else ARRAYS.get(name_in(data), self.exact)
         try:
-            return self.exact(items)
+            return (cls if issubclass(cls, self._allowed) else self.exact)(items)
         except TypeError as error:
             raise Mismatch(str(error)) from None
 
@@ -134,12 +148,19 @@ class Dictionary(Converter):
         self._value = value
 
     def encode(self, value: Any) -> Any:
-        if type(value) is not self.exact:
-            _check_subclass(value, self.exact)
-        return self._convert(value, self._encode_key, self._value.encode)
+        data = self._convert(value, self._encode_key, self._value.encode)
+        if type(value) is self.exact:
+            return data
+        name = _name_of_dictionary(value)
+        if self.exact is dict and name in DICTIONARIES and type(DICTIONARIES[name]({})) is type(value):
+            return marked(data, f"~{name}")
+        _check_subclass(value, self.exact)
+        return data
 
     def decode(self, data: Any) -> Any:
-        return self.exact(self._convert(data, self._decode_key, self._value.decode))
+        is_marked = type(data) is not dict and self.exact is dict
+        make = DICTIONARIES.get(name_in(data), dict) if is_marked else self.exact
+        return make(self._convert(data, self._decode_key, self._value.decode))
 
     def ignored(self, data: Any) -> Iterable[str]:
         return _ignored_in_items(repeat(self._value), data.values())
@@ -160,6 +181,9 @@ class Dictionary(Converter):
 
     def _encode_key(self, key: object) -> str:
         form = self._key.encode(key)
+        if type(form) is not str and isinstance(form, Marked):
+            lose("a key would lose its type or its time zone: give the keys a hint, or make them strings")
+            form = unmarked(form)
         if isinstance(form, str):
             return form
         if type(form) is int and self._decode_key(str(form)) == key:

@@ -1,12 +1,26 @@
 """Reads type hints."""
 
+import inspect
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Annotated, Any, Final, NotRequired, Required, TypeVar, get_args, get_origin, get_type_hints
 
 WRAPPERS: tuple[object, ...] = (Annotated, Final, Required, NotRequired)
+
+# Python 3.14 evaluates hints when they are read. In this format, a name that is not defined yet raises no error.
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
+
+    def annotations_of(owner: Any) -> dict[str, Any]:
+        return inspect.get_annotations(owner, format=Format.FORWARDREF)
+
+    def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
+        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+
+else:
+    annotations_of, signature_of = inspect.get_annotations, inspect.signature
 
 
 @dataclass(frozen=True)
@@ -68,8 +82,8 @@ def field_hint(owner: Any, name: str) -> Any:
     cls = get_origin(owner) or owner
     if not isinstance(cls, type):
         return Any
-    if name in getattr(cls, "__annotations__", ()):
-        return substitute(resolve_in(cls, cls.__annotations__[name]), owner)
+    if name in (hints := annotations_of(cls)):
+        return substitute(resolve_in(cls, hints[name]), owner)
     inherited = (field_hint(base, name) for base in vars(cls).get("__orig_bases__", cls.__bases__))
     return substitute(next((hint for hint in inherited if hint is not Any), Any), owner)
 

@@ -2,28 +2,27 @@
 
 import dataclasses
 from collections.abc import Callable
-from functools import cached_property, partial
+from functools import partial
 from typing import Any
 
 from .._source_lines import line_of_function, with_line
+from .comparison import check_attributes
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .hints import ignored_field_text
-from .losses import Loss, check_attributes, is_checking, lose, refuse, tolerating
-from .parts import is_mutable, unshared
+from .losses import Loss, is_checking, lose, refuse, tolerating
+from .marks import last_mark
+from .parts import UNKNOWN_FIELDS, attributes_of, is_mutable, unshared
 from .records import Record, without
-
-UNKNOWN_FIELDS = "__posthorn_unknown__"
 
 
 class Instance(Record):
     """Its values are objects of a class. `late` names the fields that the constructor does not take."""
 
-    def __init__(self, cls: type, late: list[str], rest: Converter | None, untyped: Converter) -> None:
+    def __init__(self, cls: type, late: list[str], rest: Converter | None) -> None:
         super().__init__(rest)
         self.exact = cls
         self.expected = f"a {cls.__name__} object"
         self._late = late
-        self._untyped = untyped
         self._attributes = attributes_of(cls)
         self._has_dict = bool(cls.__dictoffset__)
         self._has_own_constructor = _has_own_constructor(cls)
@@ -41,14 +40,21 @@ class Instance(Record):
     def encode(self, value: Any) -> Any:
         if type(value) is not self.exact:
             self._check_subclass(value)
-        data = self._encode_fields(value)
+        data = {}
+        for name, key, converter, _ in self.fields:
+            try:
+                data[key] = converter.encode(getattr(value, name))
+            except Mismatch as mismatch:
+                raise mismatch.within(name) from None
         if self._shared:
             self._check_defaults(value, data)
         has_more = self._has_dict and not self._attributes.issuperset(value.__dict__)
         if (has_more or self._has_own_constructor) and is_checking():
-            self._check_by_reading(value, data, has_more)
-        if self._rest is not None:
-            data.update(getattr(value, UNKNOWN_FIELDS, ()))
+            self._check_by_reading(value, data)
+        if self._rest is not None and (unknown := getattr(value, UNKNOWN_FIELDS, None)):
+            # These keep the marks that they were read with.
+            last_mark.set(object())
+            data.update(unknown)
         return data
 
     def schema(self, writer: SchemaWriter) -> Schema:
@@ -79,15 +85,6 @@ class Instance(Record):
             vars(instance)[UNKNOWN_FIELDS] = without(data, self._keys)
         return instance
 
-    def _encode_fields(self, value: object) -> dict[str, Any]:
-        data = {}
-        for name, key, converter, _ in self.fields:
-            try:
-                data[key] = converter.encode(getattr(value, name))
-            except Mismatch as mismatch:
-                raise mismatch.within(name) from None
-        return data
-
     def _check_subclass(self, value: object) -> None:
         if not isinstance(value, self.exact):
             raise self.mismatch(value)
@@ -105,27 +102,18 @@ class Instance(Record):
                     "use dataclasses.field(default_factory=...)"
                 )
 
-    def _check_by_reading(self, value: object, data: dict[str, Any], has_more: bool) -> None:
+    def _check_by_reading(self, value: object, data: dict[str, Any]) -> None:
         """The constructor runs again at each read. It may change a field, reject it, or restore another attribute."""
-        name = self.exact.__name__
         try:
             read = self.decode(data)
-            again = tolerating(self._encode_fields, read)
+            again = {name: tolerating(converter.encode, getattr(read, name)) for name, _, converter, _ in self.fields}
         except Exception:
-            raise Loss(f"the constructor of {name} would reject its fields: keep them valid") from None
-        for field in self.fields:
-            if again[field.key] != data[field.key]:
-                problem = f"the constructor of {name} would change it at each read: convert it before the construction"
-                raise Loss(problem).within(field.name)
-        if has_more:
-            check_attributes(without(vars(value), self._attributes), vars(read), self._untyped)
-
-
-def attributes_of(cls: Any) -> set[str]:
-    """Returns the names of the fields, and of the attributes that need not be stored."""
-    caches = (name for base in cls.__mro__ for name, one in vars(base).items() if isinstance(one, cached_property))
-    fields = cls._fields if issubclass(cls, tuple) else (field.name for field in dataclasses.fields(cls))
-    return {*fields, *caches, UNKNOWN_FIELDS, "__orig_class__"}
+            raise Loss(f"the constructor of {self.exact.__name__} would reject its fields: keep them valid") from None
+        for name, key, _, _ in self.fields:
+            if again[name] != data[key]:
+                problem = "the constructor would change it at each read: convert it before the construction"
+                raise Loss(problem).within(name)
+        check_attributes(value, read)
 
 
 def _has_own_constructor(cls: Any) -> bool:

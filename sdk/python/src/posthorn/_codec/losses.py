@@ -4,7 +4,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
-from .converter import Converter, Mismatch
+from .converter import Mismatch
 
 T = TypeVar("T")
 
@@ -43,17 +43,3 @@ def tolerating(encode: Callable[[Any], T], value: object, is_tolerant: bool = Tr
         return encode(value)
     finally:
         _is_tolerant.reset(token)
-
-
-def check_attributes(written: dict[str, Any], read: dict[str, Any], untyped: Converter) -> None:
-    """Compares attributes that are not fields. One without a form in JSON, such as a lock, is not data."""
-
-    def form(value: object) -> object:
-        try:
-            return tolerating(untyped.encode, value)
-        except (Mismatch, RecursionError):
-            return Ellipsis
-
-    for name, value in written.items():
-        if (data := form(value)) is not Ellipsis and (name not in read or form(read[name]) != data):
-            lose(f"its attribute '{name}' would be lost: make it a field, or a cached_property if it is a cache")

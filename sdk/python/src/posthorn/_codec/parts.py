@@ -4,9 +4,12 @@ import copy
 import dataclasses
 from collections import deque
 from collections.abc import Iterable, Iterator
+from functools import cached_property, lru_cache
 from typing import Any, TypeVar
 
 T = TypeVar("T")
+
+UNKNOWN_FIELDS = "__posthorn_unknown__"
 
 _ATOMS = frozenset({type(None), bool, int, float, str})
 _DEPTH_MAX = 100
@@ -16,8 +19,20 @@ def is_model(value: object) -> bool:
     return hasattr(type(value), "__pydantic_fields_set__")
 
 
+def is_root_model(value: object) -> bool:
+    return getattr(type(value), "__pydantic_root_model__", False)
+
+
 def is_dataclass_object(value: object) -> bool:
     return hasattr(type(value), "__dataclass_fields__")
+
+
+@lru_cache(maxsize=1024)
+def attributes_of(cls: Any) -> set[str]:
+    """Returns the names of the fields, and of the attributes that need not be stored."""
+    caches = (name for base in cls.__mro__ for name, one in vars(base).items() if isinstance(one, cached_property))
+    fields = cls._fields if issubclass(cls, tuple) else (field.name for field in dataclasses.fields(cls))
+    return {*fields, *caches, UNKNOWN_FIELDS, "__orig_class__"}
 
 
 def parts_of(value: Any) -> Iterable[tuple[Any, Any]]:
@@ -61,21 +76,6 @@ def unshared(value: T) -> T:
         return copy.deepcopy(value) if is_mutable(value) else value
     except (TypeError, copy.Error):
         return value
-
-
-def is_same(one: Any, other: Any) -> bool:
-    """Returns true if two values are equal, and all their parts have the same classes."""
-    if type(one) is not type(other):
-        return False
-    if isinstance(one, set | frozenset):
-        return {(type(item), item) for item in one} == {(type(item), item) for item in other}
-    parts, others = list(parts_of(one)), list(parts_of(other))
-    if not parts:
-        return is_equal(one, other)
-    return len(parts) == len(others) and all(
-        is_same(key, other_key) and is_same(part, other_part)
-        for (key, part), (other_key, other_part) in zip(parts, others, strict=True)
-    )
 
 
 def is_equal(one: Any, other: Any) -> bool:

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .parts import is_dataclass_object, is_model, parts_of
+from .parts import is_dataclass_object, is_model, is_root_model, parts_of
 from .unset_fields import MARK
 
 
 def ignored_by_pydantic(value: Any, data: Any) -> Iterator[str]:
-    if getattr(type(value), "__pydantic_root_model__", False):
+    if is_root_model(value):
         yield from ignored_by_pydantic(value.root, data)
     elif isinstance(data, dict) and (is_model(value) or is_dataclass_object(value)):
         yield from _ignored_in_object(value, data)

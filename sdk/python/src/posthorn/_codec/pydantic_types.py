@@ -3,19 +3,21 @@
 import importlib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from datetime import datetime
+from copy import copy
 from decimal import Decimal
+from functools import partial
 from types import UnionType
 from typing import Any, Union, get_args, get_origin
 
 from .._source_lines import line_of_function, with_line
+from .comparison import check_kept, is_kept
 from .converter import Converter, Mismatch, Schema, SchemaWriter
-from .hints import JsonName, field_hint, json_name
-from .losses import is_checking, refuse, tolerating
-from .parts import all_parts, is_model, parts_of
-from .pydantic_comparison import Comparison
+from .hints import JsonName, annotations_of, field_hint, json_name
+from .losses import is_checking, lose, refuse, tolerating
+from .parts import all_parts, is_dataclass_object, is_model, is_root_model, parts_of
 from .pydantic_ignored import ignored_by_pydantic
-from .scalars import check_zone
+from .pydantic_marks import ModelMarks, places_of, written_key
+from .scalars import SCALARS, has_changing_zone
 from .text import dump_json, literal_of, literals
 from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
 
@@ -34,16 +36,14 @@ def needs_pydantic(hint: Any) -> bool:
 
 
 class PydanticType(Converter):
-    """`untyped` gives large integers and NaN their forms."""
-
-    def __init__(self, hint: Any, untyped: Converter, is_stored: bool) -> None:
+    def __init__(self, hint: Any, marks: ModelMarks, is_stored: bool) -> None:
         self._pydantic = importlib.import_module("pydantic")
         self._adapter = self._pydantic.TypeAdapter(hint)
-        self._untyped = untyped
+        self._marks = marks
         self._is_stored = is_stored
         described = repr(self._adapter.core_schema)
         self._has_sets = "'set'" in described or "'frozenset'" in described
-        self._has_datetimes = "'datetime'" in described
+        self._has_times = "'datetime'" in described or "'time'" in described
         self._misnamed = next(_misnamed_fields(self._adapter.core_schema), None)
         # With these, equal values may still differ in a class or in an attribute.
         self._is_equality_enough = not any(f"'type': '{name}'" in described for name in ("any", "union", "dataclass"))
@@ -55,10 +55,6 @@ class PydanticType(Converter):
         data = self._readable_form(value)
         if self._misnamed and is_checking():
             refuse(self._misnamed, TypeError)
-        if self._has_datetimes:
-            for part in all_parts(value):
-                if isinstance(part, datetime):
-                    check_zone(part)
         if isinstance(data, dict) and (unset := fields_to_mark(value)):
             data[MARK] = unset
         return data
@@ -66,17 +62,17 @@ class PydanticType(Converter):
     def decode(self, data: Any) -> Any:
         if self._misnamed:
             refuse(self._misnamed, TypeError)
+        unset = None
         if self._is_stored and isinstance(data, dict) and MARK in data:
-            value = self._validate({key: part for key, part in data.items() if key != MARK})
-            mark_unset(value, data[MARK])
-            return value
+            unset = (data := copy(data)).pop(MARK)
         value = self._validate(data)
         if literals.get():
             # Pydantic makes a float of each number, also for a Decimal. It reads a string exactly.
             decimals = {part for part in all_parts(value) if isinstance(part, Decimal) and part.is_finite()}
             if decimals and (exact := _with_exact_numbers(data, decimals)) != data:
-                return self._validate(exact)
-        return value
+                value = self._validate(exact)
+        mark_unset(value, unset)
+        return self._marks.restore(value, data)
 
     def ignored(self, data: Any) -> Iterable[str]:
         return ignored_by_pydantic(self.decode(data), data)
@@ -86,25 +82,40 @@ class PydanticType(Converter):
             schema = self._adapter.json_schema()
         except self._pydantic.PydanticUserError:
             return {}
-        return dict(tolerating(self._untyped.encode, _without_references(schema)))
+        return dict(_with_exact_forms(_without_references(schema)))
 
     def _readable_form(self, value: Any) -> Any:
         """Reads the data back, because Pydantic does not check assignments, and may write aliases that it ignores."""
-        comparison = Comparison(self._untyped, self._is_stored)
+        zone_count = _zone_count(value) if self._has_times else 0
         for data in self._forms(value, fields_to_omit(value)):
             with suppress(Mismatch):
                 read = self._validate(data)
                 is_equal = read == value
-                if is_equal and self._is_equality_enough:
+                if is_equal and self._is_equality_enough and not zone_count:
                     return data
                 # A valid value may also differ, as with NaN or a private attribute that is not data.
-                if (is_equal or _MASK not in dump_json(data)) and comparison.is_kept(value, read):
+                if not is_equal and _MASK in dump_json(data):
+                    continue
+                if not zone_count and self._is_kept(value, read):
                     return data
-        data = self._dump(value, True, {})
-        if _MASK in dump_json(data):
-            raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
-        comparison.check(value, self._validate(data))
+                data = tolerating(partial(self._marks.add, value), data)
+                if self._is_kept(value, read := self._marks.restore(read, data)):
+                    break
+        else:
+            data = self._dump(value, True, {})
+            if _MASK in dump_json(data):
+                raise Mismatch("Pydantic masks a secret, so it would be lost: give its field a serializer")
+            data = tolerating(partial(self._marks.add, value), data)
+            check_kept(value, read := self._marks.restore(self._validate(data), data))
+        if zone_count and _zone_count(read) < zone_count:
+            lose("a time would lose its zone: use a zoneinfo.ZoneInfo outside of sets, or pass value.astimezone(UTC)")
         return data
+
+    def _is_kept(self, value: Any, read: Any) -> bool:
+        """Outside of objects and stored values, a validator may convert: the sender's value is only its input."""
+        if self._is_stored or any(is_model(part) or is_dataclass_object(part) for part in all_parts(value)):
+            return is_kept(value, read)
+        return True
 
     def _forms(self, value: Any, omitted: Tree) -> Iterator[Any]:
         for exclude in (omitted, {}) if omitted else ({},):
@@ -121,7 +132,7 @@ class PydanticType(Converter):
             )
         except ValueError as error:
             raise Mismatch(str(error)) from None
-        data = tolerating(self._untyped.encode, dumped)
+        data = _with_exact_forms(dumped)
         if self._has_sets:
             # The order of a set differs between processes, but equal values must have equal bytes.
             for part, form in reversed(list(_pairs(value, data))):
@@ -161,29 +172,33 @@ def _ignored_names(cls: Any) -> Iterator[tuple[str, str]]:
             aliases = (name, *getattr(field.validation_alias, "choices", [field.validation_alias]))
             yield from ((name, one.name) for one in field.metadata if type(one) is JsonName and one.name not in aliases)
         return
-    for name in getattr(cls, "__dataclass_fields__", getattr(cls, "__annotations__", ())):
+    for name in getattr(cls, "__dataclass_fields__", None) or annotations_of(cls):
         with suppress(TypeError):
             if (key := json_name(field_hint(cls, name), name)) != name:
                 yield name, key
 
 
 def _pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
-    """Yields the value and its parts, each with its JSON data. It skips what a serializer has reshaped."""
+    """Yields the value and its parts, each with its JSON data."""
     yield value, data
-    if getattr(type(value), "__pydantic_root_model__", False):
+    if is_root_model(value):
         yield from _pairs(value.root, data)
-    elif isinstance(data, dict) and not isinstance(value, dict):
-        for name, part in parts_of(value):
-            if (key := _written_key(value, name, data)) in data:
-                yield from _pairs(part, data[key])
-    elif isinstance(data, dict | list) and len(parts := list(parts_of(value))) == len(data):
-        for (_, part), (_, form) in zip(parts, parts_of(data), strict=True):
-            yield from _pairs(part, form)
+    else:
+        for _, part, key in places_of(value, data):
+            yield from _pairs(part, data[key])
 
 
-def _written_key(value: Any, name: str, data: dict[str, Any]) -> str:
-    alias = type(value).model_fields[name].serialization_alias if is_model(value) else None
-    return str(alias) if alias in data else name
+def _zone_count(value: object) -> int:
+    return sum(map(has_changing_zone, all_parts(value)))
+
+
+def _with_exact_forms(data: Any) -> Any:
+    """Gives large integers and NaN the forms that they have outside of Pydantic."""
+    if isinstance(data, dict):
+        return {key: _with_exact_forms(part) for key, part in data.items()}
+    if isinstance(data, list | tuple):
+        return [_with_exact_forms(part) for part in data]
+    return SCALARS[type(data)].encode(data) if type(data) in (int, float) else data
 
 
 def _add_validation_aliases(value: Any, data: Any) -> bool:
@@ -193,7 +208,7 @@ def _add_validation_aliases(value: Any, data: Any) -> bool:
         for name, field in type(part).model_fields.items() if is_model(part) and isinstance(form, dict) else ():
             aliases = getattr(field.validation_alias, "choices", [field.validation_alias])
             alias = next((one for one in aliases if isinstance(one, str)), None)
-            if alias and alias not in form and (key := _written_key(part, name, form)) in form:
+            if alias and alias not in form and (key := written_key(part, name, form)) in form:
                 form[alias] = form[key] if part.model_config.get("extra", "ignore") == "ignore" else form.pop(key)
                 has_added = True
     return has_added

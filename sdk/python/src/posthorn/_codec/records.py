@@ -50,7 +50,7 @@ class Record(Converter):
     def decode(self, data: Any) -> Any:
         values = self._decode_fields(data)
         if self._rest is not None and len(data) > len(values):
-            values |= without(data, self._keys | self._names)
+            values |= {key: self._rest.decode(data[key]) for key in without(data, self._keys | self._names)}
         return values
 
     def schema(self, writer: SchemaWriter) -> Schema:

@@ -10,13 +10,18 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal, InvalidOperation
 from enum import Enum, Flag
+from functools import cache
 from types import NoneType
-from typing import Any
+from typing import Any, TypeVar
 from uuid import UUID
+from zoneinfo import ZoneInfo, available_timezones
 
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import lose
+from .marks import Marked, base_of, marked, name_in, unmarked
 from .text import literal_of
+
+Moment = TypeVar("Moment", datetime, time)
 
 _EXACT_MAX = 2**53
 # A float has all microseconds of a shorter time.
@@ -24,6 +29,8 @@ _EXACT_DAYS_MAX = 10_000
 # With the context of the program, an invalid string might become NaN.
 _RAISING = Context(traps=[InvalidOperation])
 _DIGITS = re.compile(r"-?[0-9]{1,4300}")
+# ZoneInfo would import a package for some other names.
+_zone_names = cache(available_timezones)
 
 
 class Scalar(Converter):
@@ -43,8 +50,10 @@ class Scalar(Converter):
         raise self.mismatch(value)
 
     def decode(self, data: Any) -> Any:
-        if isinstance(data, self.exact):
+        if type(data) is self.exact:
             return data
+        if isinstance(data, self.exact):
+            return unmarked(data)
         raise self.mismatch(data)
 
     def schema(self, writer: SchemaWriter) -> Schema:
@@ -66,6 +75,8 @@ class Integer(Scalar):
             return int(data)
         if isinstance(data, float) and data.is_integer() and abs(data) <= _EXACT_MAX:
             return int(data)
+        if isinstance(data, Marked):
+            return self.decode(unmarked(data))
         raise self.mismatch(data)
 
 
@@ -80,7 +91,11 @@ class Float(Scalar):
         return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
 
     def decode(self, data: Any) -> Any:
-        if type(data) not in (float, int) and data not in ("NaN", "Infinity", "-Infinity"):
+        if (
+            type(data) is not float
+            and base_of(data) not in (float, int)
+            and data not in ("NaN", "Infinity", "-Infinity")
+        ):
             raise self.mismatch(data)
         try:
             return float(data)
@@ -131,7 +146,7 @@ class Choice(Converter):
         return self._find(self._forms, value)
 
     def decode(self, data: Any) -> Any:
-        return self._find(self._values, data)
+        return self._find(self._values, unmarked(data))
 
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"enum": list(self._forms.values())}
@@ -168,23 +183,34 @@ def _bytes_converter(cls: type) -> Converter:
     return Converted(cls, "an array of bytes", list, parse, type="array", format="bytes", items=items)
 
 
-def _write_time(value: time) -> str:
-    if value.tzinfo is not None and value.utcoffset() is None:
-        lose("a time would lose its time zone: store the name of the zone in a field of its own")
-    return time.isoformat(value)
+def has_changing_zone(value: object) -> bool:
+    """Returns true for a time whose zone is more than the offset that its text has."""
+    return isinstance(value, datetime | time) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
-def check_zone(value: datetime) -> None:
-    if value.tzinfo is not None and value.tzinfo.utcoffset(None) is None:
-        lose(
-            "a datetime would lose its time zone, and keep only its offset: pass value.astimezone(UTC), "
-            "and the name of the zone in a field of its own if you compute with local dates"
-        )
+def with_zone_mark(value: datetime | time, data: Any) -> Any:
+    if not has_changing_zone(value):
+        return data
+    if isinstance(zone := value.tzinfo, ZoneInfo) and zone.key in _zone_names():
+        cls = "time" if isinstance(value, time) else "datetime"
+        return marked(data, f"~{cls} {zone.key}{' fold' if value.fold else ''}")
+    lose("it would lose its time zone: use a zoneinfo.ZoneInfo with a name, or pass value.astimezone(UTC)")
+    return data
 
 
-def _write_datetime(value: datetime) -> str:
-    check_zone(value)
-    return datetime.isoformat(value)
+def in_marked_zone(value: Moment, data: object) -> Moment:
+    """If the rules of the zone or the text have changed, the instant stays the same."""
+    _, key, fold, *_ = *name_in(data).split(" "), "", ""
+    if not key or (value.tzinfo is None) != isinstance(value, time):
+        return value
+    if key not in _zone_names():
+        raise Mismatch("its time zone is unknown on this machine: install or update the package tzdata")
+    local = value.replace(tzinfo=ZoneInfo(key), fold=int(bool(fold)))
+    if isinstance(value, time) or local.utcoffset() == value.utcoffset():
+        return local
+    with suppress(OverflowError):
+        return value.astimezone(local.tzinfo)
+    return value
 
 
 def _write_timedelta(value: timedelta) -> float:
@@ -197,9 +223,14 @@ def _write_timedelta(value: timedelta) -> float:
     return seconds
 
 
-def _iso_converter(cls: type[date | time], format: str) -> Converter:
-    write = _write_time if cls is time else _write_datetime if cls is datetime else cls.isoformat
-    return Converted(cls, f"a {format} in ISO 8601", write, cls.fromisoformat, type="string", format=format)
+def _moment_converter(cls: Any, format: str) -> Converter:
+    def write(value: datetime | time) -> Any:
+        return cls.isoformat(value) if value.tzinfo is None else with_zone_mark(value, cls.isoformat(value))
+
+    def parse(data: Any) -> Any:
+        return cls.fromisoformat(data) if type(data) is str else in_marked_zone(cls.fromisoformat(data), data)
+
+    return Converted(cls, f"a {format} in ISO 8601", write, parse, type="string", format=format)
 
 
 SCALARS: dict[type, Converter] = {
@@ -210,9 +241,9 @@ SCALARS: dict[type, Converter] = {
     float: Float(float, "a number", type="number"),
     bytes: _bytes_converter(bytes),
     bytearray: _bytes_converter(bytearray),
-    datetime: _iso_converter(datetime, "date-time"),
-    date: _iso_converter(date, "date"),
-    time: _iso_converter(time, "time"),
+    datetime: _moment_converter(datetime, "date-time"),
+    date: Converted(date, "a date in ISO 8601", date.isoformat, date.fromisoformat, type="string", format="date"),
+    time: _moment_converter(time, "time"),
     timedelta: Converted(
         timedelta, "a number of seconds", _write_timedelta, lambda data: timedelta(seconds=data), type="number"
     ),
@@ -221,3 +252,4 @@ SCALARS: dict[type, Converter] = {
         Decimal, "a decimal number", str, lambda data: Decimal(literal_of(data), _RAISING), type="string"
     ),
 }
+NAMED_SCALARS = {cls.__name__: one for cls, one in SCALARS.items() if cls not in (NoneType, bool, str)}

@@ -11,7 +11,7 @@ from .._source_lines import line_of_function, with_line
 from ..errors import DecodeError
 from .codec import Codec, codec_of, compiled_codec
 from .compiler import UNTYPED, Compiler
-from .hints import ignored_field_text, names_in, resolve
+from .hints import annotations_of, ignored_field_text, names_in, resolve, signature_of
 from .losses import refuse
 from .parts import is_mutable, unshared
 from .records import Record
@@ -30,7 +30,7 @@ class Signature:
         self._function = function
         self._owner = owner
         self._name = getattr(function, "__qualname__", repr(function))
-        parameters = list(inspect.signature(function).parameters.values())
+        parameters = list(signature_of(function).parameters.values())
         if len(parameters) < skip:
             raise TypeError(f"{self._name}() lacks its first parameter")
         self.parameters = parameters = parameters[skip:]
@@ -112,9 +112,7 @@ class Signature:
         if body and converter is not UNTYPED:
             # Such a caller also sends `{}` for `None`.
             return not converter.accepts({}) and not converter.accepts(None)
-        if body and (default is None or isinstance(default, Mapping)):
-            return False
-        return True
+        return not body or not (default is None or isinstance(default, Mapping))
 
     def _decode_json(self, body: bytes | None, what: str, content_type: str | None) -> Any:
         if content_type and not _JSON_TYPE.match(content_type):
@@ -154,7 +152,7 @@ def _hint_of(function: Callable[..., Any], name: str, owner: type | None) -> Any
         return function if name == "return" else Any
     if not inspect.isroutine(function):
         function = type(function).__call__
-    hint = getattr(function, "__annotations__", {}).get(name, Any)
+    hint = annotations_of(function).get(name, Any)
     if hint is None or isinstance(hint, type):
         return hint
     return resolve(hint, getattr(function, "__globals__", {}), names_in(owner) | names_in(function))

@@ -6,11 +6,15 @@ from decimal import Decimal
 from itertools import takewhile
 from typing import Any
 
+from .comparison import is_kept
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .instances import Instance
 from .losses import Loss, is_checking, lose, refuse
-from .parts import is_same
+from .marks import ARRAYS, Marked, base_of, marked, name_in
 from .records import Record
+from .scalars import NAMED_SCALARS
+
+_NAMED = ARRAYS | {name: converter.exact for name, converter in NAMED_SCALARS.items()}
 
 
 class Nullable(Converter):
@@ -42,21 +46,21 @@ class OneOf(Converter):
         self.is_scalar = all(member.is_scalar for member in members)
 
     def encode(self, value: Any) -> Any:
-        members = _exact_first(self._members, value)
+        members = _exact_first(self._members, type(value))
         if type(value) is int:
             members.sort(key=lambda member: member.exact is Decimal)
         member, data = self._first(members, value, lambda member: member.encode(value))
         if isinstance(member, Instance) and (closest := self._closest(data)).exact is not member.exact:
             raise Mismatch(f"{member.expected} would be read as {closest.expected}: give them a Literal field")
-        rivals = takewhile(lambda other: other is not member, self._readers(data))
-        reader = next((rival for rival in rivals if rival.accepts(data)), None)
-        if reader and reader.exact is not str and reader.decode(data) != value:
+        reader = self._rival(member, data)
+        if reader and type(value) is member.exact and type(value) in _NAMED.values():
+            data = marked(data, f"~{name_in(data) or type(value).__name__}")
+            reader = self._rival(member, data)
+        if reader is None:
+            return data
+        if reader.exact is not str and reader.decode(data) != value:
             raise Mismatch("it would be read as another member of its union: reorder them, or use separate fields")
-        if (
-            reader
-            and is_checking()
-            and not (member.accepts(data) and is_same(member.decode(data), reader.decode(data)))
-        ):
+        if is_checking() and not (member.accepts(data) and is_kept(member.decode(data), reader.decode(data), True)):
             lose(f"{type(value).__name__} would be read as another member of its union: use separate fields")
         return data
 
@@ -79,9 +83,16 @@ class OneOf(Converter):
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"anyOf": [writer.of(member) for member in self._members]}
 
+    def _rival(self, member: Converter, data: Any) -> Converter | None:
+        """Returns another member if that would read the data."""
+        earlier = takewhile(lambda other: other is not member, self._readers(data))
+        return next((other for other in earlier if other.accepts(data)), None)
+
     def _readers(self, data: Any) -> list[Converter]:
         """Returns the members in the order in which they try to read the data."""
-        members = _exact_first(self._others, data)
+        members = _exact_first(self._others, base_of(data))
+        if isinstance(data, Marked) and (cls := _NAMED.get(name_in(data).partition(" ")[0])):
+            members = _exact_first(members, cls)
         if self._records and isinstance(data, dict):
             # A record ignores unknown fields, so a member that may keep them goes first.
             closest = self._closest(data)
@@ -102,5 +113,5 @@ class OneOf(Converter):
         raise max([self.mismatch(given), *mismatches], key=lambda one: (isinstance(one, Loss), len(one.path)))
 
 
-def _exact_first(members: Iterable[Converter], value: object) -> list[Converter]:
-    return sorted(members, key=lambda member: member.exact is not type(value))
+def _exact_first(members: Iterable[Converter], cls: type | None) -> list[Converter]:
+    return sorted(members, key=lambda member: member.exact is not cls)

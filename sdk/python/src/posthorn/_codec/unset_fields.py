@@ -5,7 +5,7 @@ from contextvars import ContextVar
 from enum import Enum, auto
 from typing import Any, Literal, TypeAlias, get_origin
 
-from .parts import is_model, parts_of
+from .parts import is_model, is_root_model, parts_of
 
 Tree: TypeAlias = dict[Any, Any]
 """Maps the name of a field to `True`, or a name, key or index to another tree. Pydantic's `exclude` has this form."""
@@ -82,7 +82,7 @@ def _tree(value: Any, applies: Callable[[Any, Any], bool]) -> Tree:
 
 
 def _content_of(value: Any) -> Any:
-    return value.root if getattr(type(value), "__pydantic_root_model__", False) else value
+    return value.root if is_root_model(value) else value
 
 
 def _has_constant_default(field: Any, part: Any) -> bool:

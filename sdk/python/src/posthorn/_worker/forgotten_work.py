@@ -1,16 +1,13 @@
-"""Finds work that a handler or a step has begun and not awaited, so that its effects or its failure would be lost."""
+"""Finds a task that a handler or a step has begun and not awaited, so that its effects or its failure would be lost."""
 
 import asyncio
-import gc
 import sys
-import warnings
-from collections.abc import Coroutine
 from contextvars import Context, ContextVar
 from types import FrameType
 from typing import Any
 
 from .._scope import running
-from .._source_lines import ASYNCIO_FOLDER, is_library_file, is_user_file, line_of_function, with_line
+from .._source_lines import ASYNCIO_FOLDER, is_library_file, is_user_file, with_line
 
 
 class ForgottenWork:
@@ -19,29 +16,21 @@ class ForgottenWork:
     A turn saves that cost: its scope makes one at the first need, in its method `forgotten_work`.
     """
 
-    __slots__ = ("_coroutine", "_function", "_is_open", "_tasks")
+    __slots__ = ("_function", "_is_open", "_tasks")
 
     def __init__(self, function: object, *, is_of_scope: bool = False) -> None:
         self._function = function
         self._is_open = True
-        self._coroutine: str | None = None
         self._tasks: dict[asyncio.Future[Any], str] = {}
         if not is_of_scope:
             _watching.set(self)
 
     def check(self) -> None:
-        """Call it when the function has returned. Raises `RuntimeError` in a strict service, and warns in any other."""
+        """Call it when the function has returned. Raises `RuntimeError` for a task that would be lost."""
         self._is_open = False
-        if self._coroutine:
-            raise RuntimeError(self._coroutine)
         for task, line in list(self._tasks.items()) if self._tasks else ():
             if mistake := _mistake_of(task):
                 raise RuntimeError(with_line(mistake, line))
-
-    def add_coroutine(self, coroutine: Any, dropper: FrameType | None) -> None:
-        if self._is_open and self._coroutine is None:
-            text = f"the coroutine {coroutine.__qualname__}() was never awaited, so it has not run: add `await`"
-            self._coroutine = with_line(text, _line_of(dropper, self._function) or line_of_function(self._function))
 
     def add_task(self, task: asyncio.Future[Any], creator: FrameType) -> None:
         if self._is_open and (line := _line_of(creator, self._function)):
@@ -104,29 +93,8 @@ class _TaskFactory:
         return task
 
 
-class _CoroutineHook:
-    """Python calls this for each coroutine that it destroys unstarted. Its public warning comes only once a line."""
-
-    def __init__(self, previous: Any) -> None:
-        self._previous = previous
-        self._is_collecting = False
-        gc.callbacks.append(self._on_collection)
-
-    def __call__(self, coroutine: Coroutine[Any, Any, Any]) -> None:
-        # The garbage collector may destroy the coroutines of any other code.
-        if not self._is_collecting and (work := _work_in(None)):
-            work.add_coroutine(coroutine, sys._getframe().f_back)
-        self._previous(coroutine)
-
-    def _on_collection(self, phase: str, _info: object) -> None:
-        self._is_collecting = phase == "start"
-
-
 def watch_forgotten_work() -> None:
-    """Installs the hooks, once for the process and once for the running event loop. They call the earlier ones."""
+    """Installs a task factory on the running event loop, once. It calls the earlier one."""
     loop = asyncio.get_running_loop()
     if not isinstance(factory := loop.get_task_factory(), _TaskFactory):
         loop.set_task_factory(_TaskFactory(factory))
-    hook = vars(warnings).get("_warn_unawaited_coroutine")
-    if hook is not None and not isinstance(hook, _CoroutineHook):
-        vars(warnings)["_warn_unawaited_coroutine"] = _CoroutineHook(hook)

@@ -16,7 +16,7 @@ from .._client.async_client import ChannelClient
 from .._client.output_reader import OutputReset, OutputRetract, OutputValue
 from .._client.requests import Requests, json_of
 from .._client.targets import AnyWorkflow, kind_name
-from .._codec import ANY
+from .._codec import plain_json
 from .._duration import Duration, milliseconds
 from .._kind import kind_of
 from .._output import Output
@@ -61,7 +61,7 @@ class AsyncTestNode(ChannelClient):
             raise ValueError(f"{subject!r} cannot be the name of a user")
         user = {"subject": subject, "via": via}
         of_token = {"issuer": "guest", "claims": {**(claims or {})}} if via == "token" else {}
-        text = subject if via == "local" else ANY.encode({**user, **of_token}, "claims").decode()
+        text = subject if via == "local" else plain_json({**user, **of_token}, "claims").decode()
         return self._on(self._channel.as_user(text))
 
     def with_token(self, token: str) -> Self:

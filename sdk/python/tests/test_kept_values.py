@@ -1,15 +1,15 @@
-"""Values that would change in silence. Each gets the right result, or else a refusal or a warning with its line."""
+"""Values that would change in silence. Each gets the right result, or else a refusal with its line."""
 
 import decimal
 import inspect
 import itertools
 import json
 import logging
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from datetime import UTC, date, datetime
+from datetime import date, datetime, timedelta, tzinfo
 from decimal import Decimal
 from functools import cached_property
 from http import HTTPStatus
@@ -19,10 +19,8 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import posthorn
-from posthorn import _strict
-from posthorn._codec import Signature, codec_of, keep_unset
-from posthorn._strict import Strictness, WarningLog, strictness
-from posthorn._worker.options import WorkerSettings
+from posthorn._actors import maps
+from posthorn._codec import Signature, codec_of, is_past, keep_unset
 
 
 @dataclass
@@ -40,13 +38,12 @@ class Contact:
 
 
 @contextmanager
-def warnings_under(is_strict):
-    warnings = []
-    token = strictness.set(Strictness(is_strict, warnings.append))
+def in_the_past():
+    token = is_past.set(lambda: True)
     try:
-        yield warnings
+        yield
     finally:
-        strictness.reset(token)
+        is_past.reset(token)
 
 
 def line_of(function, offset=0):
@@ -58,22 +55,17 @@ def pydantic():
     return pytest.importorskip("pydantic", minversion="2")
 
 
-def test_the_option_comes_from_the_environment(monkeypatch):
-    monkeypatch.setenv("POSTHORN_STRICT", "1")
-    assert WorkerSettings({}).strict and not WorkerSettings({"strict": False}).strict
-    monkeypatch.setenv("POSTHORN_STRICT", "yes")
-    for make in (lambda: WorkerSettings({}), posthorn.Client):
-        with pytest.raises(ValueError, match="POSTHORN_STRICT must be 0 or 1"):
-            make()
-    with pytest.raises(TypeError, match="'strict' must be True or False"):
-        posthorn.Client(strict=1)
-
-
-def test_warnings_are_logged_once_and_bounded(caplog):
-    log = WarningLog(logging.getLogger("posthorn.worker"))
-    added = [log.add("kind", str(number // 2)) for number in range(1000)]
-    assert added[:4] == [True, False, True, False]
-    assert sum(added) == len(log.all()) == len(caplog.records) - 1 == 256
+def test_the_option_strict_has_no_effect_and_cannot_be_turned_off(posthorn_node):
+    makers = [
+        lambda **options: posthorn.Worker("bank", [Account], **options),
+        lambda **options: posthorn_node([Account], **options),
+        lambda **options: posthorn.check_actors([Account], [], **options),
+        posthorn.Client,
+    ]
+    for make in makers:
+        make(strict=True)
+        with pytest.raises(ValueError, match="every service is strict: remove the option"):
+            make(strict=False)
 
 
 def test_no_default_is_shared_between_actors(posthorn_node):
@@ -101,7 +93,7 @@ def test_no_default_is_shared_between_actors(posthorn_node):
                 emails.append(email)
             return lists
 
-    node = posthorn_node([Customer], strict=True)
+    node = posthorn_node([Customer])
     for name in ("ann", "bob"):
         assert node.call(f"customer/{name}", "add", {"email": name, "pair": {}, "account": {}}) == [[name]] * 8
 
@@ -116,10 +108,10 @@ def test_a_shared_object_that_is_not_a_field_or_that_code_has_changed_is_refused
         contact: Contact = Contact()
 
     with pytest.raises(TypeError, match=r"all actors would share Customer\.contact"):
-        posthorn_node([Customer], strict=True)
+        posthorn_node([Customer])
     codec, account = codec_of(Account), Account()
     account.contact.emails.append("ann")
-    with warnings_under(True), pytest.raises(posthorn.EncodeError, match=r"changed the default of Account\.contact"):
+    with pytest.raises(posthorn.EncodeError, match=r"changed the default of Account\.contact"):
         codec.encode(account, "state")
     assert codec.decode(b"{}", "state") == Account(Contact())
 
@@ -134,44 +126,28 @@ class Account:
     def take(self, line: Line) -> None: ...
 
 
-def test_a_strict_turn_fails_and_any_other_warns_once_without_the_data(posthorn_node, caplog):
+def test_a_turn_fails_with_its_line_and_without_the_data(posthorn_node):
     text = "the state would change: lines[]: a Refund would come back as a Line object"
     with pytest.raises(posthorn.RejectedError) as raised:
-        posthorn_node([Account], strict=True).call(Account.refund, "1", "ann")
+        posthorn_node([Account]).call(Account.refund, "1", "ann")
     assert text in str(raised.value) and line_of(Account.refund) in str(raised.value)
-    caplog.clear()
-    node = posthorn_node([Account], strict=False)
-    for customer in ("ann", "bob"):
-        node.call(Account.refund, "1", customer)
-    (warning,) = [one.getMessage() for one in caplog.records if one.name == "posthorn.worker"]
-    assert warning.startswith(f"account: {text}") and warning.endswith(line_of(Account.refund))
-    assert node.state(Account, "1").lines == {"ann": Line(), "bob": Line()}
 
 
-def test_the_node_lists_a_warning_also_after_a_reconnect(posthorn_node):
-    node = posthorn_node([Account], strict=False)
-    node.call(Account.refund, "1", "ann")
-    for _ in range(2):
-        node.advance(10)
-        (problem,) = node.problems()
-        assert problem.kind == "unsafe_code" and "a Refund would come back" in problem.reason
-        node.crash()
-
-
-def test_a_client_refuses_or_warns_at_the_line_of_its_call(posthorn_node, caplog, monkeypatch):
+def test_a_client_refuses_at_the_line_of_its_call(posthorn_node):
     def call(node):
         node.call(Account.take, "1", Refund())
 
-    monkeypatch.setattr(_strict, "_client_warnings", WarningLog(logging.getLogger("posthorn.client")))
-    with pytest.raises(posthorn.EncodeError, match=f"{line_of(call, 1)}$"):
-        call(posthorn_node([Account], strict=True))
-    with pytest.raises(posthorn.EncodeError, match="a Refund would come back"):
-        call(posthorn.Client(strict=True))
-    call(posthorn_node([Account], strict=False))
-    assert line_of(call, 1) in caplog.text
+    for client in (posthorn_node([Account]), posthorn.Client()):
+        with pytest.raises(posthorn.EncodeError, match=f"{line_of(call, 1)}$"):
+            call(client)
 
 
-def test_ordinary_values_cause_no_warning(posthorn_node):
+def test_the_past_of_a_run_converts_what_would_be_refused():
+    with in_the_past():
+        assert codec_of(Line).encode(Refund(), "message") == codec_of(Any).encode(Line(), "message") == b'{"count":0}'
+
+
+def test_ordinary_values_are_not_refused(posthorn_node):
     @dataclass
     class Price:
         cents: int
@@ -187,18 +163,29 @@ def test_ordinary_values_cause_no_warning(posthorn_node):
 
     price = Price(5)
     assert price.text
-    cases = [(Price, price), (float, 1), (int, HTTPStatus.OK), (Sequence[int], (1,)), (set[int], frozenset([1]))]
-    with warnings_under(False) as warnings:
-        for hint, value in [*cases, (Any, {"a": [1, 2.5, None, True]}), (date | str, "2030-01-02")]:
-            codec_of(hint).encode(value, "state")
-    assert not warnings
+    single = NamedTuple("Single", [("count", int)])(1)
+    cases = [
+        (tuple[int], single),
+        (Price, price),
+        (float, 1),
+        (int, HTTPStatus.OK),
+        (Sequence[int], (1,)),
+        (set[int], frozenset([1])),
+    ]
+    for hint, value in [*cases, (Any, {"a": [1, 2.5, None, True]}), (date | str, "2030-01-02")]:
+        codec_of(hint).encode(value, "state")
     # The receiver of a message by name has hints of its own.
-    posthorn_node([Account], strict=True).call("account/1", "take", {"line": Line(), "day": date.min})
+    posthorn_node([Account]).call("account/1", "take", {"line": Line(), "day": date.min})
 
 
 class SortedList(list):
     def append(self, item):
         self[:] = sorted([*self, item])
+
+
+class Summer(tzinfo):
+    def utcoffset(self, value):
+        return value and timedelta(hours=2)
 
 
 IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
@@ -207,27 +194,29 @@ IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
 @pytest.mark.parametrize(
     ("hint", "value", "text"),
     [
-        (dict[str, int], Counter(a=1), "Counter would come back as dict"),
-        (Mapping[str, int], defaultdict(int), "defaultdict would come back as dict"),
+        (Mapping[str, int], defaultdict(lambda: 1), "defaultdict would come back as dict"),
+        (Any, defaultdict(lambda: 1), "defaultdict would come back as dict"),
+        (OrderedDict[str, int], Counter(), "Counter would come back as OrderedDict"),
         (list[int], SortedList(), "SortedList would come back as list"),
-        (datetime | None, IN_BERLIN, "astimezone"),
-        (dict[str, int], OrderedDict(a=1), None),
-        (tuple[int], NamedTuple("Single", [("count", int)])(1), None),
-        (datetime, IN_BERLIN.astimezone(UTC), None),
-        (datetime, IN_BERLIN.astimezone(ZoneInfo("UTC")), None),
+        (list[int], (1,), "tuple would come back as list"),
+        (Any, deque(maxlen=1), "deque would come back as list"),
+        (Any, [Line()], "Line has no type hint here"),
+        (Any, HTTPStatus.OK, "HTTPStatus has no type hint here"),
+        (Any, {date.min: 1}, "give the keys a hint"),
+        (dict[datetime, int], {IN_BERLIN: 1}, "a key would lose"),
+        (datetime | None, IN_BERLIN.replace(tzinfo=Summer()), "astimezone"),
     ],
 )
-def test_a_value_that_is_equal_afterwards_but_behaves_differently_is_reported(hint, value, text):
-    codec = codec_of(hint)
-    with warnings_under(False) as warnings:
-        assert codec.decode(codec.encode(value, "state"), "state") == value
-    assert [text in one for one in warnings] == ([True] if text else [])
+def test_a_value_that_cannot_come_back_is_refused_with_a_remedy(hint, value, text):
+    with pytest.raises(posthorn.EncodeError, match=text):
+        codec_of(hint).encode(value, "state")
 
 
-def test_a_model_would_lose_a_time_zone_too(pydantic):
-    model = pydantic.create_model("Renewal", at=(list[datetime], ...))
-    with warnings_under(True), pytest.raises(posthorn.EncodeError, match="would lose its time zone"):
-        codec_of(model).encode(model(at=[IN_BERLIN]), "message")
+def test_a_time_zone_that_a_model_would_lose_is_refused(pydantic):
+    model = pydantic.create_model("Renewal", at=(list[datetime], []), days=(set[datetime], set()))
+    for value in (model(at=[IN_BERLIN.replace(tzinfo=Summer())]), model(days={IN_BERLIN})):
+        with pytest.raises(posthorn.EncodeError, match="would lose its zone"):
+            codec_of(model).encode(value, "message")
 
 
 def test_a_json_name_that_pydantic_would_ignore_is_refused(pydantic):
@@ -235,11 +224,10 @@ def test_a_json_name_that_pydantic_would_ignore_is_refused(pydantic):
     inner = pydantic.create_model("Inner", rebate=(hint, 0))
     outer = pydantic.create_model("Outer", lines=(list[inner], []))
     aliased = pydantic.create_model("Aliased", rebate=(hint, pydantic.Field(0, alias="discount")))
-    with warnings_under(True):
-        assert codec_of(aliased).decode(b'{"discount": 5}', "message").rebate == 5
-        for use in (lambda one: one.decode(b"{}", "message"), lambda one: one.encode(outer(), "message")):
-            with pytest.raises(TypeError, match=r"Inner\.rebate: use pydantic\.Field\(alias='discount'\)"):
-                use(codec_of(outer))
+    assert codec_of(aliased).decode(b'{"discount": 5}', "message").rebate == 5
+    for use in (lambda one: one.decode(b"{}", "message"), lambda one: one.encode(outer(), "message")):
+        with pytest.raises(TypeError, match=r"Inner\.rebate: use pydantic\.Field\(alias='discount'\)"):
+            use(codec_of(outer))
 
 
 def test_a_field_of_pydantic_as_a_default_is_refused_where_it_would_be_ignored(pydantic):
@@ -253,11 +241,8 @@ def test_a_field_of_pydantic_as_a_default_is_refused_where_it_would_be_ignored(p
     def pay(self, payment: Payment): ...
 
     for use in (Signature(withdraw).form, Signature(pay).form, lambda: codec_of(Payment).decode(b"{}", "result")):
-        with warnings_under(True), pytest.raises(TypeError, match=r"cents.* has a pydantic\.Field as its default"):
+        with pytest.raises(TypeError, match=r"cents.* has a pydantic\.Field as its default"):
             use()
-        with warnings_under(False) as warnings:
-            use()
-        assert len(warnings) == 1
 
 
 def test_a_union_does_not_drop_a_field_that_is_invalid_for_another_member():
@@ -276,14 +261,12 @@ def test_a_union_does_not_drop_a_field_that_is_invalid_for_another_member():
         cents: int
 
     invalid = b'{"order": "1", "cents": 5.5}'
-    with warnings_under(True):
-        with pytest.raises(posthorn.DecodeError, match="'cents' is invalid for a Part object"):
-            codec_of(Full | Part).decode(invalid, "message")
-        assert codec_of(Full | Part).decode(b'{"order": "1", "note": ""}', "message") == Full("1")
-        assert codec_of(Full | Tagged).decode(invalid, "message") == Full("1")
-    with warnings_under(False) as warnings:
+    with pytest.raises(posthorn.DecodeError, match="'cents' is invalid for a Part object"):
+        codec_of(Full | Part).decode(invalid, "message")
+    assert codec_of(Full | Part).decode(b'{"order": "1", "note": ""}', "message") == Full("1")
+    assert codec_of(Full | Tagged).decode(invalid, "message") == Full("1")
+    with in_the_past():
         assert codec_of(Full | Part).decode(invalid, "message") == Full("1")
-    assert len(warnings) == 1
 
 
 def test_the_replay_check_finds_one_object_in_two_places_of_a_state(posthorn_node):
@@ -298,19 +281,18 @@ def test_the_replay_check_finds_one_object_in_two_places_of_a_state(posthorn_nod
             self.current = Line()
             self.lines.append(self.current if is_shared else Line())
 
-    node = posthorn_node([Ledger], strict=True)
+    node = posthorn_node([Ledger])
     node.call(Ledger.open, "1", False)
     with pytest.raises(posthorn.RejectedError, match=r"both in self\.current and in self\.lines\[\]"):
         node.call(Ledger.open, "1", True)
 
 
 def test_an_integer_is_an_exact_decimal_or_float():
-    with warnings_under(True):
-        forms = [codec_of(hint).encode(sum([]), "result") for hint in (Decimal, float, Decimal | float)]
-        assert forms == [b'"0"', b"0.0", b"0.0"]
-        for value in (True, 0.5):
-            with pytest.raises(posthorn.EncodeError, match="expected Decimal"):
-                codec_of(Decimal).encode(value, "result")
+    forms = [codec_of(hint).encode(sum([]), "result") for hint in (Decimal, float, Decimal | float)]
+    assert forms == [b'"0"', b"0.0", b"0.0"]
+    for value in (True, 0.5):
+        with pytest.raises(posthorn.EncodeError, match="expected Decimal"):
+            codec_of(Decimal).encode(value, "result")
 
 
 def test_a_decimal_keeps_the_digits_of_a_number():
@@ -360,21 +342,15 @@ def test_each_handler_has_its_own_copy_of_the_decimal_context(posthorn_node):
     assert node.call(bill, "1") + node.state(Till, "1").seen == [3] * 6
 
 
-@pytest.mark.parametrize("is_strict", [True, False])
-def test_a_missing_message_takes_the_default(is_strict):
+def test_a_missing_message_takes_the_default():
     def hinted(self, by: int = 1, /): ...
     def untyped(self, by=1, /): ...
     def nullable(self, coupon: str | None = "WELCOME", /): ...
 
-    with warnings_under(is_strict) as warnings:
-        assert [Signature(hinted).decode(body)[0] for body in (None, b"{}")] == [(1,), (1,)]
-        assert not warnings
-        assert Signature(untyped).decode(b"{}")[0] == (1 if is_strict else {},)
-        assert Signature(nullable).decode(None)[0] == ("WELCOME" if is_strict else None,)
-        assert Signature(nullable).decode(b"null")[0] == (None,)
-    assert [one.rpartition("    ")[2] for one in warnings] == (
-        [] if is_strict else [line_of(untyped), line_of(nullable)]
-    )
+    assert [Signature(hinted).decode(body)[0] for body in (None, b"{}")] == [(1,), (1,)]
+    assert Signature(untyped).decode(b"{}")[0] == (1,)
+    assert Signature(nullable).decode(None)[0] == ("WELCOME",)
+    assert Signature(nullable).decode(b"null")[0] == (None,)
 
 
 _stamps = itertools.count()
@@ -391,79 +367,102 @@ class Cart:
     current: Stamped | None = None
     lines = posthorn.Map[Stamped]()
 
-    def change_a_read(self) -> None:
-        self.lines["a"].count += 1
-
-    def change_after_the_assignment(self) -> None:
-        self.lines["a"] = line = Stamped()
-        line.count += 1
-
-    async def change_one_of_many(self) -> None:
-        async for key, line in self.lines.aitems():
-            line.count += key == "0"
-
     def fill(self, count: int) -> None:
         line = Stamped()
         for key in ["a", *map(str, range(count))]:
             line.count += 1
             self.lines[key] = line
 
-    def change_rightly(self) -> None:
+    def change_a_read(self) -> None:
+        self.lines["a"].count += 10
+        assert self.lines["a"] is self.lines.page(after="9")["a"]
+
+    def change_after_the_assignment(self) -> None:
+        self.lines["a"] = line = Stamped()
+        line.count += 10
+
+    async def change_one_of_many(self) -> None:
+        async for key, line in self.lines.aitems():
+            line.count += 10 * (key == "0")
+
+    def change_and_copy(self) -> None:
+        self.lines["a"] = self.lines["b"] = line = self.lines["a"]
+        line.count += 10
+
+    def change_and_delete(self) -> None:
         line = self.lines["a"]
-        line.count += 1
-        self.lines["b"] = line
-        self.lines["b"].count += 1
-        del self.lines["b"]
-        self.current = self.lines["a"]
-        self.current.count += 1
+        del self.lines["a"]
+        line.count += 10
+
+    def change_and_replace(self) -> None:
+        self.lines["a"].count += 10
+        self.lines["a"] = Stamped(5)
+
+    def change_wrongly(self) -> None:
+        self.lines["a"].note = "late"
 
     @posthorn.query
-    def change_in_a_query(self) -> None:
-        self.lines["a"].count += 1
+    def counts(self) -> dict[str, int]:
+        self.lines.get("a", Stamped()).count += 100
+        return {key: line.count for key, line in self.lines.items()}
 
 
-@pytest.mark.parametrize("handler", [Cart.change_a_read, Cart.change_after_the_assignment, Cart.change_one_of_many])
-def test_a_change_to_the_value_of_a_map_is_not_lost_in_silence(handler, posthorn_node, caplog):
-    count = 1200 if handler is Cart.change_one_of_many else 0
-    strict, other = posthorn_node([Cart], strict=True), posthorn_node([Cart], strict=False)
-    for node in (strict, other):
-        node.call(Cart.fill, "1", count)
-        node.call(Cart.change_rightly, "1")
-        node.query(Cart.change_in_a_query, "1")
-    assert "was changed" not in caplog.text
-    other.call(handler, "1")
-    assert line_of(handler, 1) in caplog.text
-    with pytest.raises(posthorn.RejectedError, match="a value of the map 'lines' was changed"):
-        strict.call(handler, "1")
+@pytest.mark.parametrize(
+    ("handler", "changes"),
+    [
+        (Cart.change_a_read, {"a": 11}),
+        (Cart.change_after_the_assignment, {"a": 10}),
+        (Cart.change_one_of_many, {"0": 12}),
+        (Cart.change_and_copy, {"a": 11, "b": 11}),
+        (Cart.change_and_delete, {"a": None}),
+        (Cart.change_and_replace, {"a": 5}),
+    ],
+)
+def test_a_change_to_the_value_of_a_map_is_stored(handler, changes, posthorn_node):
+    node, count = posthorn_node([Cart]), 250 if handler is Cart.change_one_of_many else 2
+    node.call(Cart.fill, "1", count)
+    node.call(handler, "1")
+    expected = {"a": 1} | {str(number): number + 2 for number in range(count)} | changes
+    assert node.query(Cart.counts, "1") == {key: count for key, count in expected.items() if count}
 
 
-@pytest.mark.parametrize("what", ["field", "map", "reminder"])
-def test_a_write_after_forget_is_not_lost_in_silence(what, posthorn_node, caplog):
+def test_a_turn_fails_if_it_cannot_store_or_keep_the_values_of_its_maps(posthorn_node, monkeypatch):
+    node = posthorn_node([Cart])
+    node.call(Cart.fill, "1", 20)
+    with pytest.raises(posthorn.RejectedError, match="'note' would be lost"):
+        node.call(Cart.change_wrongly, "1")
+    monkeypatch.setattr(maps, "_HELD_SIZE_MAX", 1000)
+    with pytest.raises(posthorn.RejectedError, match="read them in a query"):
+        node.call(Cart.change_one_of_many, "1")
+    assert node.query(Cart.counts, "1")["0"] == 2
+
+
+@pytest.mark.parametrize("what", ["field", "map", "value", "reminder"])
+def test_a_write_after_forget_is_not_lost_in_silence(what, posthorn_node):
     @posthorn.actor("session", attempts=1)
     class Session:
         count: int = 0
-        items = posthorn.Map[int]()
+        items = posthorn.Map[list[int]]()
 
         def end(self, is_late: bool) -> int:
+            self.items["b"] = value = []
             if is_late:
                 posthorn.turn().forget()
             if what == "field":
                 self.count += 1
             elif what == "map":
-                self.items["a"] = 1
+                self.items["a"] = []
+            elif what == "value":
+                value.append(1)
             else:
                 posthorn.turn().remind("again", posthorn.message(Session.end, False), after=1)
             posthorn.turn().forget()
             return self.count
 
-    strict, other = posthorn_node([Session], strict=True), posthorn_node([Session], strict=False)
-    for node in (strict, other):
-        node.call(Session.end, "1", False)
-    assert "after forget()" not in caplog.text
-    other.call(Session.end, "1", True)
-    assert "after forget()" in caplog.text
+    node = posthorn_node([Session])
+    node.call(Session.end, "1", False)
     with pytest.raises(posthorn.RejectedError, match=r"after forget\(\)"):
-        strict.call(Session.end, "1", True)
+        node.call(Session.end, "1", True)
 
 
 def test_a_new_field_in_the_value_of_a_map_is_not_a_change(posthorn_node):
@@ -474,20 +473,20 @@ def test_a_new_field_in_the_value_of_a_map_is_not_a_change(posthorn_node):
         def put(self) -> None:
             self.lines["a"] = {}
 
-    node = posthorn_node([Older], strict=True)
+    node = posthorn_node([Older])
     node.call(Older.put, "1")
 
     @posthorn.actor("cart", attempts=1)
     class Newer:
-        lines = posthorn.Map[Stamped]()
+        lines = posthorn.Map[Line]()
 
         def add(self, count: int) -> None:
             self.lines["a"].count += count
 
     node.deploy([Newer])
-    node.call(Newer.add, "1", 0)
-    with pytest.raises(posthorn.RejectedError, match="was changed"):
-        node.call(Newer.add, "1", 1)
+    for count, stored in (0, {}), (1, {"count": 1}):
+        node.call(Newer.add, "1", count)
+        assert json.loads(next(node.actors.export(Newer)))["maps"] == {"lines": {"a": stored}}
 
 
 @pytest.fixture
@@ -520,14 +519,12 @@ def test_a_message_leaves_out_the_unset_fields_that_have_constant_defaults(patch
     assert codec.decode(codec.encode([patch], "message"), "message") == [patch]
 
 
-@pytest.mark.parametrize("is_strict", [True, False])
-def test_a_stored_model_has_all_fields_and_under_strict_knows_the_unset_ones(is_strict, patch_model):
+def test_a_stored_model_has_all_fields_and_knows_the_unset_ones(patch_model):
     patch, codec = patch_model(phone="2", address={}), codec_of(patch_model, keeps_unknown=True)
-    with warnings_under(is_strict):
-        body = codec.encode(patch, "state")
+    body = codec.encode(patch, "state")
     assert json.loads(body).items() >= patch.model_dump().items()
     given = codec.decode(body, "state").model_dump(exclude_unset=True)
-    assert given == ({"phone": "2", "address": {}} if is_strict else patch.model_dump())
+    assert given == {"phone": "2", "address": {}}
 
 
 def test_a_model_is_written_so_that_it_can_be_read(pydantic):
@@ -536,10 +533,9 @@ def test_a_model_is_written_so_that_it_can_be_read(pydantic):
         tags: set[str] = set()
 
     terms = Terms(discountPercent=15, tags=set("dcbaefg"))
-    with warnings_under(True):
-        data = codec_of(Terms).to_json(terms, "reply")
-        lower = codec_of(Annotated[str, pydantic.StringConstraints(to_lower=True)])
-        assert lower.decode(lower.encode("A", "message"), "message") == "a"
+    data = codec_of(Terms).to_json(terms, "reply")
+    lower = codec_of(Annotated[str, pydantic.StringConstraints(to_lower=True)])
+    assert lower.decode(lower.encode("A", "message"), "message") == "a"
     assert data == {"discount": 15, "discountPercent": 15, "tags": list("abcdefg")}
 
 
@@ -555,7 +551,7 @@ def test_a_model_that_would_lose_data_is_refused(pydantic):
     private._balance = 5
     noted = Terms(line=Line())
     noted.line.note = "late"
-    cases = [(Terms(iban="X"), "exclude=True"), (Terms(cents=1), "validators"), (private, "'_balance'")]
+    cases = [(Terms(iban="X"), "exclude=True"), (Terms(cents=1), "validators and serializers"), (private, "'_balance'")]
     for value, text in [*cases, (noted, "'note'"), (Terms(status=HTTPStatus.OK), "would come back as int")]:
-        with warnings_under(True), pytest.raises(posthorn.EncodeError, match=text):
+        with pytest.raises(posthorn.EncodeError, match=text):
             codec_of(Terms).encode(value, "state")

@@ -1,0 +1,85 @@
+"""Gives the values in Pydantic's models their time zones and types back. Pydantic itself reads only plain JSON."""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import datetime, time
+from typing import Any
+
+from .converter import Converter, Mismatch
+from .losses import tolerating
+from .marks import Marked, marked
+from .parts import is_dataclass_object, is_model, is_root_model, parts_of
+from .scalars import in_marked_zone, with_zone_mark
+from .trailer import tree_of, with_marks
+
+
+class ModelMarks:
+    """`converter_of` returns the converter of a field, unless its hint needs Pydantic."""
+
+    def __init__(self, converter_of: Callable[[type, str], Converter | None]) -> None:
+        self._converter_of = converter_of
+
+    def add(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
+        if converter:
+            with suppress(Mismatch):
+                return with_marks(data, tree_of(tolerating(converter.encode, value)))
+        if isinstance(value, datetime | time):
+            return with_zone_mark(value, data)
+        if is_root_model(value):
+            return self.add(value.root, data, self._converter(value, "root"))
+        for name, part, key in places_of(value, data):
+            data[key] = self.add(part, data[key], self._converter(value, name))
+        return marked(data, "") if any(isinstance(form, Marked) for _, form in parts_of(data)) else data
+
+    def restore(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
+        """A part that a validator has converted stays as it is."""
+        if not isinstance(data, Marked) or isinstance(value, set | frozenset):
+            return value
+        with suppress(Mismatch):
+            if converter and type(value) is data.base and value == data:
+                return converter.decode(data)
+        if isinstance(value, datetime | time):
+            return in_marked_zone(value, data) if _has_offset_of(value, data) else value
+        places = [("root", value.root, None)] if is_root_model(value) else places_of(value, data)
+        for name, part, key in list(places):
+            restored = self.restore(part, data if key is None else data[key], self._converter(value, name))
+            if restored is not part:
+                value = _with_part(value, name, restored)
+        return value
+
+    def _converter(self, owner: object, name: Any) -> Converter | None:
+        return self._converter_of(type(owner), name) if is_model(owner) else None
+
+
+def places_of(value: Any, data: Any) -> Iterator[tuple[Any, Any, Any]]:
+    """Yields the name of each part, the part, and its key in the data. It skips what a serializer has reshaped."""
+    if is_model(value) or is_dataclass_object(value):
+        for name, part in parts_of(value) if isinstance(data, dict) else ():
+            if (key := written_key(value, name, data)) in data:
+                yield name, part, key
+    elif isinstance(value, dict) and isinstance(data, dict) and value.keys() <= data.keys():
+        yield from ((key, part, key) for key, part in value.items())
+    elif len(parts := list(parts_of(value))) == len(list(parts_of(data))):
+        yield from ((name, part, key) for (name, part), (key, _) in zip(parts, parts_of(data), strict=True))
+
+
+def written_key(value: Any, name: str, data: dict[str, Any]) -> str:
+    alias = type(value).model_fields[name].serialization_alias if is_model(value) else None
+    return str(alias) if alias in data else name
+
+
+def _has_offset_of(value: datetime | time, data: Any) -> bool:
+    try:
+        return value.utcoffset() == type(value).fromisoformat(data).utcoffset()
+    except (ValueError, TypeError):
+        return False
+
+
+def _with_part(value: Any, name: Any, part: object) -> Any:
+    if isinstance(value, tuple):
+        return tuple.__new__(type(value), (*value[:name], part, *value[name + 1 :]))
+    if is_model(value) or is_dataclass_object(value):
+        object.__setattr__(value, name, part)
+    else:
+        value[name] = part
+    return value
