@@ -369,6 +369,8 @@ def test_durations_and_instants_are_rounded_up():
 @pytest.mark.skipif(sys.version_info < (3, 14), reason="hints are evaluated at once")
 def test_a_hint_without_quotes_may_name_a_later_class_or_an_import_for_type_checkers(posthorn_node, monkeypatch):
     source = """
+        import dataclasses, typing, posthorn
+
         @posthorn.actor("cart")
         class Cart:
             last: Item | None = None
@@ -395,7 +397,5 @@ def test_a_hint_without_quotes_may_name_a_later_class_or_an_import_for_type_chec
     """
     shop = ModuleType("shop")
     monkeypatch.setitem(sys.modules, "shop", shop)
-    exec(
-        compile("import dataclasses, typing, posthorn" + dedent(source), "shop", "exec", dont_inherit=True), vars(shop)
-    )
+    exec(compile(dedent(source), "shop", "exec", dont_inherit=True), vars(shop))
     assert posthorn_node([shop.Cart, shop.order]).call(shop.order, "1").last == shop.Item("lamp", [])

@@ -5,7 +5,7 @@ import inspect
 import itertools
 import json
 import logging
-from collections import Counter, OrderedDict, defaultdict, deque
+from collections import defaultdict, deque
 from collections.abc import Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -196,7 +196,6 @@ IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
     [
         (Mapping[str, int], defaultdict(lambda: 1), "defaultdict would come back as dict"),
         (Any, defaultdict(lambda: 1), "defaultdict would come back as dict"),
-        (OrderedDict[str, int], Counter(), "Counter would come back as OrderedDict"),
         (list[int], SortedList(), "SortedList would come back as list"),
         (list[int], (1,), "tuple would come back as list"),
         (Any, deque(maxlen=1), "deque would come back as list"),

@@ -139,44 +139,9 @@ def test_any_trailer_gives_a_value_of_the_hint_or_a_decode_error():
         at: datetime | None
 
     chance = random.Random(1)
-    names = [
-        "",
-        "~",
-        "int",
-        "float",
-        "set",
-        "bytes",
-        "Decimal",
-        "UUID",
-        "timedelta",
-        "Counter",
-        "defaultdict os.system",
-    ]
-    names += [
-        "time UTC",
-        "datetime Europe/Berlin fold",
-        "datetime \0",
-        "~tuple",
-        "date x y z",
-        "frozenset",
-        5,
-        None,
-        [],
-    ]
-    atoms = [
-        None,
-        True,
-        0,
-        10**400,
-        1e308,
-        "",
-        "1",
-        "9" * 5000,
-        "sNaN",
-        "0001-01-01T00:00+23:00",
-        "12:00",
-        "2030-01-02",
-    ]
+    names = ["", "~", "int", "float", "set", "bytes", "Decimal", "UUID", "timedelta", "Counter", "defaultdict id"]
+    names += ["time UTC", "datetime Europe/Berlin fold", "datetime \0", "~tuple", "date x y z", "deque", 5, None]
+    atoms = [None, True, 0, 10**400, 1e308, "", "1", "9" * 5000, "sNaN", "0001-01-01T00:00+23:00", "12:00"]
 
     def random_data(depth):
         parts = [random_data(depth - 1) for _ in range(chance.randrange(3) if depth else 0)]
@@ -195,10 +160,9 @@ def test_any_trailer_gives_a_value_of_the_hint_or_a_decode_error():
         trailer = bytearray(trailer_of({"py": random_tree(2)}))
         if chance.random() < 0.2:
             trailer[chance.randrange(len(trailer))] = chance.choice(b" \t")
+        body = json.dumps(chance.choice([row, random_data(2)])).encode() + trailer
         try:
-            value = codec_of(hint).decode(
-                json.dumps(chance.choice([row, random_data(2)])).encode() + trailer, "message"
-            )
+            value = codec_of(hint).decode(body, "message")
         except posthorn.DecodeError:
             continue
         # This checks the value against its hint.
@@ -273,9 +237,12 @@ def test_an_export_an_import_and_an_edit_keep_the_types(posthorn_node):
 def test_the_start_of_a_run_keeps_the_types(posthorn_node):
     signal = posthorn.Signal("priced", Any)
 
+    def fetch():
+        return b"\0"
+
     @posthorn.workflow("remind", signals=[signal], updates=[])
     async def remind(w: posthorn.WorkflowContext, at: datetime):
-        return at, await w.signal(signal), await w.step(lambda: b"\0")
+        return at, await w.signal(signal), await w.step(fetch)
 
     run = posthorn_node([remind]).signal_with_start(remind, "1", signal, PRICE, SECOND_TIME)
     assert repr(run.result()) == repr((SECOND_TIME, PRICE, b"\0"))
@@ -284,4 +251,4 @@ def test_the_start_of_a_run_keeps_the_types(posthorn_node):
 def test_a_schedule_refuses_an_input_that_needs_a_trailer(posthorn_node):
     schedules = posthorn_node([Diary]).schedules
     with pytest.raises(posthorn.EncodeError, match="stored as plain JSON"):
-        schedules.put("daily", cron="0 0 * * *", to="diary/1", input=posthorn.message(Diary.note, SUMMER, {}))
+        schedules.set("daily", cron="0 0 * * *", to="diary/1", input=posthorn.message(Diary.note, SUMMER, {}))

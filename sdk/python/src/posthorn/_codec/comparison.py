@@ -83,7 +83,7 @@ def check_attributes(value: Any, read: object) -> None:
     if is_model(value):
         names = set(value.__pydantic_private__ or ())
     else:
-        names = getattr(value, "__dict__", {}).keys() - attributes_of(type(value))
+        names = getattr(value, "__dict__", {}).keys() - attributes_of(value.__class__)
     for name in sorted(names):
         if _is_data(part := getattr(value, name)) and not is_kept(part, getattr(read, name, ...)):
             lose(f"its attribute '{name}' would be lost: make it a field, or a cached_property if it is a cache")

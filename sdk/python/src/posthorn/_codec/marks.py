@@ -28,7 +28,9 @@ class Marked:
     base: type
 
 
-_MARKED = {cls: type(cls.__name__, (cls, Marked), {"base": cls}) for cls in (str, int, float, list, dict)}
+_MARKED: dict[type, type] = {
+    cls: type(cls.__name__, (cls, Marked), {"base": cls}) for cls in (str, int, float, list, dict)
+}
 
 
 def marked(data: Any, name: str) -> Any:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime, time
-from typing import Any
+from typing import Any, cast
 
 from .converter import Converter, Mismatch
 from .losses import tolerating
@@ -22,14 +22,15 @@ class ModelMarks:
     def add(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
         if converter:
             with suppress(Mismatch):
-                return with_marks(data, tree_of(tolerating(converter.encode, value)))
+                data = with_marks(data, tree_of(tolerating(converter.encode, value)))
         if isinstance(value, datetime | time):
-            return with_zone_mark(value, data)
+            return data if isinstance(data, Marked) else with_zone_mark(value, data)
         if is_root_model(value):
             return self.add(value.root, data, self._converter(value, "root"))
         for name, part, key in places_of(value, data):
             data[key] = self.add(part, data[key], self._converter(value, name))
-        return marked(data, "") if any(isinstance(form, Marked) for _, form in parts_of(data)) else data
+        has_marks = any(isinstance(form, Marked) for _, form in parts_of(data))
+        return marked(data, "") if has_marks and not isinstance(data, Marked) else data
 
     def restore(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
         """A part that a validator has converted stays as it is."""
@@ -42,7 +43,7 @@ class ModelMarks:
             return in_marked_zone(value, data) if _has_offset_of(value, data) else value
         places = [("root", value.root, None)] if is_root_model(value) else places_of(value, data)
         for name, part, key in list(places):
-            restored = self.restore(part, data if key is None else data[key], self._converter(value, name))
+            restored = self.restore(part, data if key is None else cast(Any, data)[key], self._converter(value, name))
             if restored is not part:
                 value = _with_part(value, name, restored)
         return value

@@ -12,7 +12,7 @@ from decimal import Context, Decimal, InvalidOperation
 from enum import Enum, Flag
 from functools import cache
 from types import NoneType
-from typing import Any, TypeVar
+from typing import Any
 from uuid import UUID
 from zoneinfo import ZoneInfo, available_timezones
 
@@ -20,8 +20,6 @@ from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .losses import lose
 from .marks import Marked, base_of, marked, name_in, unmarked
 from .text import literal_of
-
-Moment = TypeVar("Moment", datetime, time)
 
 _EXACT_MAX = 2**53
 # A float has all microseconds of a shorter time.
@@ -91,11 +89,9 @@ class Float(Scalar):
         return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
 
     def decode(self, data: Any) -> Any:
-        if (
-            type(data) is not float
-            and base_of(data) not in (float, int)
-            and data not in ("NaN", "Infinity", "-Infinity")
-        ):
+        if type(data) is float:
+            return data
+        if base_of(data) not in (float, int) and data not in ("NaN", "Infinity", "-Infinity"):
             raise self.mismatch(data)
         try:
             return float(data)
@@ -198,7 +194,7 @@ def with_zone_mark(value: datetime | time, data: Any) -> Any:
     return data
 
 
-def in_marked_zone(value: Moment, data: object) -> Moment:
+def in_marked_zone(value: datetime | time, data: object) -> datetime | time:
     """If the rules of the zone or the text have changed, the instant stays the same."""
     _, key, fold, *_ = *name_in(data).split(" "), "", ""
     if not key or (value.tzinfo is None) != isinstance(value, time):
