@@ -5,10 +5,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import TextIO, TypeAlias
 
+from .._arguments import check_strict
 from .._client.client import Client
 from .._code_check import refusals_of
 from .._kind import kind_of
-from .._strict import is_strict
 from .._workflows.workflow import Workflow
 from .exported_runs import ExportedRun, read_export
 from .open_runs import open_runs
@@ -24,13 +24,14 @@ def check_runs(kinds: Iterable[object], source: RunSource, *, strict: bool | Non
     Args:
         kinds: The definitions, as for `serve`.
         source: A blocking client or a test node for its open runs; or an export, as a path or an open text file.
-        strict: As for `serve`. A run with a warning then fails the check. Default: `POSTHORN_STRICT` is 1.
+        strict: `True` has no effect, and `False` is an error.
 
     Example:
         report = posthorn.check_runs([order], "runs.jsonl")
         assert report.passed, str(report)
     """
-    checker = _Checker(kinds, is_strict(strict))
+    check_strict(strict)
+    checker = _Checker(kinds)
     try:
         if not checker.workflows:
             raise ValueError("the code has no workflow to check")
@@ -53,8 +54,7 @@ def _runs_of(source: RunSource, workflows: Iterable[str]) -> Iterator[ExportedRu
 
 
 class _Checker:
-    def __init__(self, kinds: Iterable[object], strict: bool) -> None:
-        self._is_strict = strict
+    def __init__(self, kinds: Iterable[object]) -> None:
         self.workflows = {
             one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote
         }
@@ -73,12 +73,8 @@ class _Checker:
             self._replay(kind, run)
 
     def _replay(self, kind: str, run: ExportedRun) -> None:
-        reason, warnings, versions, losses = replay_run(self.workflows[kind], run, self._is_strict)
-        if self._is_strict:
-            reason = reason or next(iter(warnings), None)
-        else:
-            self.report.warnings += (Finding(run.name, one_line(text)) for text in warnings)
-        self.report.warnings += (Finding(run.name, one_line(text)) for text in losses)
+        reason, warnings, versions = replay_run(self.workflows[kind], run)
+        self.report.warnings += (Finding(run.name, one_line(text)) for text in warnings)
         if run.is_open:
             self.versions.update((kind, change, version) for change, version in versions.items())
         if reason is None:

@@ -1,12 +1,10 @@
 """Replays an exported history as a worker would, and runs none of its functions."""
 
 from collections.abc import Iterator
-from contextvars import copy_context
 from itertools import takewhile
 from typing import Any, NamedTuple
 
 from .._environment import REAL_ENVIRONMENT
-from .._strict import Strictness, strictness
 from .._wire.items import Item
 from .._workflows.data.history import Entry
 from .._workflows.replay.execution import Execution
@@ -19,40 +17,30 @@ _BODY_MAX = 16 << 20
 class Replayed(NamedTuple):
     stop_reason: str | None
     warnings: list[str]
+    """These describe the run's past, and do not stop it."""
     versions: dict[str, int]
     """The number that the run has for each guard."""
-    losses: list[str]
-    """These describe the run's past, and stop no run."""
 
 
-class _CheckedExecution(Execution):
-    reports_doubts = True
-
-
-def replay_run(workflow: Workflow[..., Any], run: ExportedRun, is_strict: bool) -> Replayed:
-    warnings: dict[str, None] = {}
-    context = copy_context()
-    context.run(strictness.set, Strictness(is_strict, warnings.setdefault))
-    reason, versions, losses = context.run(_replay, workflow, run)
-    return Replayed(reason, list(warnings), versions, losses)
-
-
-def _replay(
-    workflow: Workflow[..., Any], run: ExportedRun, earlier: Execution | None = None
-) -> tuple[str | None, dict[str, int], list[str]]:
+def replay_run(workflow: Workflow[..., Any], run: ExportedRun, earlier: Execution | None = None) -> Replayed:
     before_compensations = takewhile(lambda entry: entry.get("kind") != "compensate", run.entries)
     history = [_as_for_worker(entry) for entry in before_compensations if not entry.get("hidden")]
     guards = {entry.name or "": int(entry.body or 0) for entry in history if entry.kind == "version"}
-    with _CheckedExecution(workflow, run.name, history, _BODY_MAX, REAL_ENVIRONMENT) as execution:
+    with Execution(workflow, run.name, history, _BODY_MAX, REAL_ENVIRONMENT) as execution:
+        execution.doubts = {}
         if earlier:
             execution.follow(earlier)
         while execution.replay_slice():
             pass
         if execution.has_assumed_wrongly():
-            return _replay(workflow, run, execution)
+            return replay_run(workflow, run, execution)
         execution.stop_if_stalled()
-        losses = [*dict.fromkeys(loss.text for loss in execution.notes.losses)]
-        return _stop_reason(execution, run), execution.versions | guards, losses
+        changes = [
+            f"its code gives '{name}' other data than its history has recorded, and the run goes on"
+            for name in execution.digests.changed_names
+        ]
+        warnings = [*execution.doubts, *changes, *dict.fromkeys(loss.text for loss in execution.notes.losses)]
+        return Replayed(_stop_reason(execution, run), warnings, execution.versions | guards)
 
 
 def _stop_reason(execution: Execution, run: ExportedRun) -> str | None:

@@ -35,8 +35,7 @@ class DeployReport:
         stopping: The runs that would stop, at once or when they compensate.
         unchecked: The runs that could not be read, or whose workflow the code lacks.
         failure: The reason if the check could not be completed.
-        warnings: The runs that would go on, but may give a wrong result. A strict check lists them in `stopping`,
-            except for those that have skipped a signal.
+        warnings: The runs that would go on, but may give a wrong result. They do not fail the check.
     """
 
     passed_count: int = 0

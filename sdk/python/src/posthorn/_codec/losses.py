@@ -10,13 +10,13 @@ T = TypeVar("T")
 
 _is_tolerant: ContextVar[bool] = ContextVar("posthorn.is_tolerant", default=False)
 
-is_past: ContextVar[Callable[[], bool]] = ContextVar("posthorn.is_past", default=bool)
+is_past: ContextVar[Callable[[Exception], bool]] = ContextVar("posthorn.is_past", default=lambda _: False)
 """Tells whether workflow code is replaying a recorded event. The code then gets what it got before."""
 
 
 def refuse(text: str, error: type[Exception]) -> None:
-    if not is_past.get()():
-        raise error(text) from None
+    if not is_past.get()(refusal := error(text)):
+        raise refusal from None
 
 
 class Loss(Mismatch):

@@ -68,7 +68,6 @@ class WorkerSettings:
         self.exit_on_hang = check_switch(options.get("exit_on_hang"), "exit_on_hang", "POSTHORN_EXIT_ON_HANG", True)
         self.hooks = _with_django(check_hooks(options.get("hooks", ())))
         check_strict(options.get("strict"))
-        self.strict = True
 
 
 def _with_django(hooks: tuple[Hook, ...]) -> tuple[Hook, ...]:

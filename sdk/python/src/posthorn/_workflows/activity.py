@@ -13,10 +13,11 @@ from .._scope import current_scope
 from .._wire.items import body_at
 from .._worker.task import Task
 from ..errors import DecodeError, PosthornError, Reject
-from .attempts.attempt import Call, run_attempt
+from .attempts.attempt import run_attempt
 from .attempts.call_slots import CallSlots
 from .data.plain_data import Arguments
 from .function_kind import FunctionKind, check_name
+from .functions.call import Call
 
 P = ParamSpec("P")
 R = TypeVar("R")

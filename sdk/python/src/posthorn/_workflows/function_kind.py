@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import update_wrapper
-from typing import Any
+from types import CodeType
+from typing import Any, Generic, ParamSpec, TypeVar
 
 from .._codec import Signature
 from .._kind import Handler, Kind, name_of
+from .._output import Outputs
+from .data.history import Entry
+
+P = ParamSpec("P")
+R = TypeVar("R")
 
 
 class FunctionKind(Kind):
@@ -21,6 +27,23 @@ class FunctionKind(Kind):
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__.lower()} '{self.name}'>"
+
+
+class WorkflowKind(FunctionKind, Generic[P, R]):
+    """What executions and steps know of a `Workflow`, which is built on them."""
+
+    code: CodeType | None
+    timeout: float
+    outputs: Outputs
+    revisions: dict[str, int]
+    accepted: dict[str, Any]
+
+    def outer_values(self) -> Iterator[object]:
+        """Yields the variables that the code takes from the functions in which it is defined."""
+        raise NotImplementedError
+
+    async def execute(self, execution: Any, begun: Entry) -> bytes | None:
+        raise NotImplementedError
 
 
 def check_name(name: object, decorator: str) -> None:

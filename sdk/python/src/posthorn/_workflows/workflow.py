@@ -8,8 +8,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import cached_property
-from types import CellType, CodeType
-from typing import Any, Concatenate, Generic, ParamSpec, TypeAlias, TypeVar, Unpack
+from typing import Any, Concatenate, ParamSpec, TypeAlias, TypeVar, Unpack
 
 from .._arguments import check_integer, check_string
 from .._duration import Duration
@@ -20,7 +19,7 @@ from ..errors import DecodeError, PosthornError, Reject
 from .data.history import Entry
 from .data.readers import InputReader
 from .event_loop.loop import Abandoned
-from .function_kind import FunctionKind, check_name
+from .function_kind import WorkflowKind, check_name
 from .messages import Signal, Update
 from .options import IdReuse, check_reuse
 from .replay.execution import Execution
@@ -76,7 +75,7 @@ def _checked_revisions(revisions: object) -> dict[str, int]:
     return dict(revisions)
 
 
-class Workflow(FunctionKind, Generic[P, R]):
+class Workflow(WorkflowKind[P, R]):
     """A kind of runs, which `posthorn.workflow` makes. Calling it runs its code as a part of the caller's run."""
 
     def __init__(self, name: str, function: Code[P, R], options: WorkflowOptions, *, is_remote: bool = False) -> None:
@@ -85,9 +84,9 @@ class Workflow(FunctionKind, Generic[P, R]):
             raise TypeError(f"the workflow '{name}' must be an `async def` whose first parameter is its context")
         self.reuse: IdReuse | None = None if is_remote else check_reuse(options.get("reuse")) or "refuse"
         self._function = function
-        self.code: CodeType | None = getattr(inspect.unwrap(function), "__code__", None)
+        self.code = getattr(inspect.unwrap(function), "__code__", None)
         self._options = manifest_options(name, {**options, "reuse": self.reuse}, WorkflowOptions)
-        self.timeout: float = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
+        self.timeout = self._options.get("timeout", _TIMEOUT_MILLISECONDS) / 1000 or math.inf
         self._signals = self._options.pop("signals", None)
         self._updates = self._options.pop("updates", None)
         self.outputs = Outputs(name, self._options.pop("outputs", ()))
@@ -100,12 +99,8 @@ class Workflow(FunctionKind, Generic[P, R]):
             w._execution.revisions = self.revisions | w._execution.revisions
         return self._function(w, *args, **kwargs)
 
-    def outer_cells(self) -> tuple[CellType, ...]:
-        return getattr(inspect.unwrap(self._function), "__closure__", None) or ()
-
     def outer_values(self) -> Iterator[object]:
-        """Yields the variables that the code takes from the functions in which it is defined."""
-        for cell in self.outer_cells():
+        for cell in getattr(inspect.unwrap(self._function), "__closure__", None) or ():
             with suppress(ValueError):
                 yield cell.cell_contents
 
@@ -114,7 +109,7 @@ class Workflow(FunctionKind, Generic[P, R]):
         return InputReader(self.signature)
 
     @cached_property
-    def accepted(self) -> dict[str, Any]:
+    def accepted(self) -> dict[str, Any]:  # type: ignore[override]
         """The first manifest fixes the defaults."""
         return {"signals": Signal.forms(self._signals), "updates": Update.forms(self._updates)}
 

@@ -6,52 +6,31 @@ import asyncio
 import inspect
 import threading
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from ..._codec import ANY, Codec
 from ..._hooks import Hooked, HookInfo
 from ..._kind import Message
-from ..._output import Output, Outputs, check_output
+from ..._output import Output, check_output
 from ..._reasons import reason_of
 from ..._scope import current_scope, running
 from ..._source_lines import line_of_function, with_line
-from ..._strict import Strictness, current_strictness, strictness
 from ..._wire.items import Bodies, Item, body_at
 from ..._worker.failed_attempts import deliberate_error, failed_attempt
 from ..._worker.forgotten_work import ForgottenWork
 from ..._worker.task import Task
 from ...errors import AbortedError, PosthornError, Reject, TooLargeError
-from ..data.plain_data import Arguments
-from ..replay.execution import Misuse
+from ..data.failures import Misuse
+from ..functions.call import Call
 from .heartbeats import Heartbeats
 from .output_writer import OutputWriter
-
-if TYPE_CHECKING:
-    from ..replay.captures import Captures
 
 T = TypeVar("T")
 
 _NOT_STARTED = object()
 _POLL_SECONDS = 0.005
 _CAUSE_SIZE_MAX = 1000
-
-
-@dataclass(frozen=True, slots=True)
-class Call:
-    name: str
-    function: Callable[..., Any]
-    arguments: Arguments
-    result: Codec[Any] | None
-    """A compensation has none, since no code reads its result."""
-    undone: Codec[Any] | None = None
-    """The codec of the step that this call undoes."""
-    captures: Captures | None = None
-    may_stop: bool = False
-    """A refusal that only a strict service makes stops the run. The run then repeats the function."""
-    outputs: Outputs | None = None
-    """An activity has none, because only the node knows the outputs of its caller."""
 
 
 class Attempt:
@@ -71,6 +50,7 @@ class Attempt:
         self.traceparent: str | None = task.item.get("traceparent")
         self._task = task
         self._call = call
+        self._function = call.bound_function
         self._heartbeats = heartbeats
         self._loop = asyncio.get_running_loop()
         self._writer = OutputWriter(task, self._loop)
@@ -210,7 +190,7 @@ class Attempt:
         if task.is_aborted or not task.host.silence.allows_start or not self._start_or_abort.acquire(blocking=False):
             return None
         arguments = self._call.arguments.for_attempt()
-        return partial(self._call.function, *arguments.args, **arguments.kwargs)
+        return partial(self._function, *arguments.args, **arguments.kwargs)
 
     def _hook_info(self) -> HookInfo:
         item = self._task.item
@@ -271,6 +251,8 @@ async def result_of_attempt(task: Task, call: Call, what: str) -> Item | None:
         running.reset(token)
         current._writer.close()
         heartbeats.close()
+        if call.captures:
+            call.captures.write_back()
     return result
 
 
@@ -286,49 +268,33 @@ def _result_of_value(task: Task, call: Call, work: ForgottenWork, value: object,
     """The function has had its effects, so it is not retried."""
     try:
         work.check()
-        if call.result is None and isinstance(value, Message):
-            text = (
-                "a compensation returns a posthorn.message, which is not sent: "
-                "register the message with `w.on_failure`, or as the `undo` of `w.call`"
-            )
-            current_strictness().refuse(with_line(text, line_of_function(call.function)))
+        return _stored(task, call, value)
     except RuntimeError as error:
-        cause = reason = str(error)
+        task.log(f"{what} failed: {error}")
+        return {"verdict": "failed", "reason": str(error), "final": True}
+
+
+def _stored(task: Task, call: Call, value: object) -> Item:
+    """Raises `RuntimeError` with the reason if the value is refused."""
+    if call.result is None and isinstance(value, Message):
+        reason = (
+            "a compensation returns a posthorn.message, which is not sent: "
+            "register the message with `w.on_failure`, or as the `undo` of `w.call`"
+        )
     else:
         try:
-            return _stored(task, call, value)
+            bodies = Bodies(task.body_max)
+            body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
+            return {"verdict": "done", "body": body, "b": bodies.all}
         except Exception as error:
             cause = str(error) if isinstance(error, PosthornError) else f"{type(error).__name__}: {error}"
-            cause, line = cause[:_CAUSE_SIZE_MAX], line_of_function(call.function)
             remedy = (
                 "Store the data elsewhere, and return its key"
                 if isinstance(error, TooLargeError)
                 else "Return a value that has a form in JSON and matches the return hint"
             )
-            reason = f"the function has returned, but its result cannot be stored, so it is not retried: {cause}"
-            reason = with_line(f"{reason}. {remedy}", line)
-            cause = cause if line and line in cause else with_line(cause, line)
-    # A failure would let the code take a step that has succeeded for one that has failed.
-    if call.may_stop and task.host.settings.strict and _is_stored_without_strict(task, call, value):
-        reason = f"{what} has had its effect, and runs again after a deploy: {cause}"
-        task.log(f"the run has stopped: {reason}")
-        return {"verdict": "stopped", "reason": reason, "started": True}
-    task.log(f"{what} failed: {reason}")
-    return {"verdict": "failed", "reason": reason, "final": True}
-
-
-def _stored(task: Task, call: Call, value: object) -> Item:
-    bodies = Bodies(task.body_max)
-    body = bodies.add(call.result.encode_result(value, "result") if call.result else None, "the result")
-    return {"verdict": "done", "body": body, "b": bodies.all}
-
-
-def _is_stored_without_strict(task: Task, call: Call, value: object) -> bool:
-    token = strictness.set(Strictness(False, lambda _: None))
-    try:
-        _stored(task, call, value)
-    except Exception:
-        return False
-    finally:
-        strictness.reset(token)
-    return True
+            reason = (
+                "the function has returned, but its result cannot be stored, so it is not retried: "
+                f"{cause[:_CAUSE_SIZE_MAX]}. {remedy}"
+            )
+    raise RuntimeError(with_line(reason, line_of_function(call.function)))

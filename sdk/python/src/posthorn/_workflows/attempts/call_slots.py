@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable
 
 from ..._worker.options import WorkerSettings
-from ..._worker.task import Task
+from ..._worker.task import Task, logger
 
 # The node also stops counting an attempt this many milliseconds after its abort.
 _ABORTED_TIME_MAX = 60_000
@@ -31,10 +31,10 @@ class CallSlots:
         if task.is_aborted:
             return
         if len(running) >= limit:
-            task.host.warn(
-                activity,
-                "a call exceeds the activity's concurrency, because another has ignored its abort for a minute: "
+            logger.warning(
+                "%s: a call exceeds the activity's concurrency, because another has ignored its abort for a minute: "
                 "use `on_abort` or `is_aborted` of `posthorn.attempt()`",
+                activity,
             )
 
         # The task keeps this callback, so a reference to it would be a cycle.

@@ -38,8 +38,8 @@ class OutputWriter:
 
     def add(self, output: str, body: bytes) -> bool:
         """Returns true if the caller must now await `drain`."""
-        # In a frame, the JSON of a value is a string, in which these two characters are escaped.
-        size = len(body) + body.count(b'"') + body.count(b"\\") + _VALUE_OVERHEAD
+        # In a frame, the JSON of a value is a string, in which these three characters are escaped.
+        size = len(body) + body.count(b'"') + body.count(b"\\") + body.count(b"\t") + _VALUE_OVERHEAD
         with self._lock:
             if self._is_closed:
                 raise RuntimeError("the attempt has ended: write before its function returns")

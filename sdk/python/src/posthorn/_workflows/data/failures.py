@@ -6,6 +6,10 @@ from ...errors import Reject, StepError
 _FAILURES = (Reject, StepError, TimeoutError)
 
 
+class Misuse(RuntimeError):
+    """Code outside of a workflow has used its steps."""
+
+
 def decisive_error(error: BaseException) -> BaseException:
     """Returns the first bug in an exception group, or else its first failure."""
     while isinstance(error, BaseExceptionGroup):

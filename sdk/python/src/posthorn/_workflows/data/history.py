@@ -37,12 +37,15 @@ class Entry:
     due: int | None = None
     since: int | None = None
     digest: int | None = None
+    release: int | None = None
     revision: int | None = None
     user: str | None = None
     unfinished: bool | None = None
     note: bytes | None = None
     earlier_digests: Callable[[], Iterable[int | None]] | None = None
     """Is not a part of the protocol, and lasts only until the start. It allows for fields that the code has gained."""
+    is_loose: bool = False
+    """Is not a part of the protocol. See `Arguments.is_loose`."""
 
     @staticmethod
     def of(received: Item, body: bytes | None, note: bytes | None) -> Entry:
@@ -98,7 +101,8 @@ class Entry:
         return f"the unknown entry '{self.end or self.e}'"
 
 
-_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in ("body", "note", "earlier_digests"))
+_OTHER_FIELDS = ("body", "note", "earlier_digests", "is_loose")
+_FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in _OTHER_FIELDS)
 _values_of = attrgetter(*_FIELDS)
 
 

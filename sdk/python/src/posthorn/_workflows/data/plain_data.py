@@ -23,7 +23,6 @@ from typing import Any, NamedTuple
 from uuid import UUID
 from zlib import crc32
 
-from .program_objects import ProgramObjects
 from .record_fields import RecordField, fields_of, is_default
 
 _DEPTH_MAX = 64
@@ -46,6 +45,9 @@ _DICTIONARIES = (dict, OrderedDict, defaultdict, Counter)
 # If a function has captured variables, its digest has this bit, then 11 bits for their names, and 20 for the data.
 _HAS_CAPTURES = 1 << 31
 _DATA_BITS = 20
+_NAME_VALUES = 1 << 11
+_TEXT_SIZE_MAX = 1000
+_FIRST_FORMS_MAX = 256
 
 _sorted_json = json.JSONEncoder(sort_keys=True, check_circular=False, separators=(",", ":")).encode
 
@@ -55,16 +57,41 @@ def digest_of_text(text: str) -> int:
 
 
 def digest_of_message(body: bytes | None, routing_key: str | None = None) -> int:
-    return digest_of_data(json.loads(body or b"null"), routing_key)
-
-
-def digest_of_data(data: object, routing_key: str | None) -> int:
-    return digest_of_text((routing_key or "") + _sorted_json(data))
+    return digest_of_text((routing_key or "") + _sorted_json(json.loads(body or b"null")))
 
 
 def captured_names(digest: int | None) -> int:
     """Two digests of a function are comparable if this is equal, since its body may come to use other variables."""
     return digest >> _DATA_BITS if digest and digest & _HAS_CAPTURES else 0
+
+
+class ProgramVariables:
+    """Contains the ids of the objects that outlive a run, such as mocks. `variables` returns them at the first need."""
+
+    def __init__(self, variables: Callable[[], Iterable[object]]) -> None:
+        self._variables = variables
+        self._ids: set[int] | None = None
+
+    def __contains__(self, number: object) -> bool:
+        if self._ids is None:
+            self._ids = {*map(id, self._variables())}
+        return number in self._ids
+
+
+class FirstForms:
+    """The forms of the objects that the functions of one execution get without a copy, each as it was at first.
+
+    So the cost of a step does not grow with a list that it captures, and changes by steps do not look like swaps.
+    """
+
+    def __init__(self) -> None:
+        self._forms: dict[int, tuple[object, str | None]] = {}
+
+    def of(self, value: object, compute: Callable[[], str | None]) -> str | None:
+        found = self._forms[id(value)] = self._forms.pop(id(value), None) or (value, compute())
+        if len(self._forms) > _FIRST_FORMS_MAX:
+            del self._forms[next(iter(self._forms))]
+        return found[1]
 
 
 class Omissions(NamedTuple):
@@ -82,6 +109,8 @@ class Arguments(NamedTuple):
     digest: int | None = None
     kept: set[int] | None = None
     """The ids of the objects that are not copied. It is `None` if nothing needs a copy."""
+    is_loose: bool = False
+    """The digest covers objects that are not copied. They may be the program's, and differ in a correct replay."""
 
     @staticmethod
     def simple(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Arguments | None:
@@ -100,10 +129,11 @@ class Arguments(NamedTuple):
         kwargs: Mapping[str, Any],
         captured: Mapping[str, Any],
         program: Container[int],
+        first_forms: FirstForms | None = None,
         omissions: Omissions | None = None,
     ) -> Arguments:
         """The objects of the `program` count as not plain. The `captured` variables count only for the digest."""
-        walk = _Walk(program, omissions)
+        walk = _Walk(program, first_forms or FirstForms(), omissions)
         parts = [walk.argument(one) for one in args]
         named = {name: walk.argument(one) for name, one in kwargs.items()}
         # Neither the name of a parameter counts, nor whether the call uses that name.
@@ -111,37 +141,37 @@ class Arguments(NamedTuple):
         forms = [form for _, form in (*parts, *(named[name] for name in order if name in named)) if form]
         forms += sorted(f"{name}={form}" for name, (_, form) in named.items() if form and name not in order)
         kept = walk.kept if walk.seen else None
-        variables = {name: form for name in sorted(captured) if (form := walk.variable(captured[name]))}
+        variables = {name: form for name in sorted(captured) if (form := walk.variable(captured[name])) is not None}
+        data, names = ",".join([*forms, *filter(None, variables.values())]), ",".join(variables)
         return Arguments(
             [value for value, _ in parts],
             {name: value for name, (value, _) in named.items()},
-            _digest_of_call(",".join([*forms, *variables.values()]), ",".join(variables)),
+            _loose_digest(data, names, ",".join(walk.loose)) if walk.loose else _digest_of_call(data, names),
             kept,
+            bool(walk.loose),
         )
 
     def for_attempt(self) -> Arguments:
         return self if self.kept is None else Arguments.copied(None, self.args, self.kwargs, {}, self.kept)
 
 
-def digest_of_arguments(
-    function: Callable[..., Any] | None,
-    args: Sequence[Any],
-    kwargs: Mapping[str, Any],
-    captured: Mapping[str, Any],
-    program: Container[int],
-    omissions: Omissions | None = None,
-) -> int | None:
-    return Arguments.copied(function, args, kwargs, captured, program, omissions).digest
-
-
 def digest_of_value(value: object, shared: Container[int] = ()) -> int | None:
-    return digest_of_arguments(None, [value], {}, {}, shared)
+    return Arguments.copied(None, [value], {}, {}, shared).digest
 
 
 def _digest_of_call(data: str, names: str = "") -> int | None:
     if not names:
         return digest_of_text(data) % _HAS_CAPTURES or 1 if data else None
     return _HAS_CAPTURES | (digest_of_text(names) << _DATA_BITS) % _HAS_CAPTURES | digest_of_text(data) >> 12
+
+
+def _loose_digest(fixed: str, names: str, loose: str) -> int:
+    """The bits of the names also cover the `fixed` data.
+
+    They always differ from those of version 0.5, whose workers would otherwise compare the rest.
+    """
+    high = (digest_of_text(names) ^ (1 + digest_of_text(fixed) % (_NAME_VALUES - 1))) % _NAME_VALUES
+    return _HAS_CAPTURES | high << _DATA_BITS | digest_of_text(f"{fixed};{loose}") >> 12
 
 
 def _parameters_of(function: Callable[..., Any] | None) -> Sequence[str]:
@@ -174,11 +204,14 @@ class _TooDeep(Exception):
 
 
 class _Walk:
-    def __init__(self, program: Container[int], omissions: Omissions | None) -> None:
+    def __init__(self, program: Container[int], first_forms: FirstForms, omissions: Omissions | None) -> None:
+        self.loose: list[str] = []
+        """The forms of the objects that are not copied."""
         self.kept: set[int] = set()
         # An object that occurs twice is copied once. Each has its part, whether it contains a kept object, and itself.
         self.seen: dict[int, tuple[_Part, bool, object]] = {}
         self._program = program
+        self._first_forms = first_forms
         self._omissions = omissions
         self._kept_count = 0
 
@@ -190,9 +223,21 @@ class _Walk:
             return self._keep(value)
 
     def variable(self, value: object) -> str | None:
-        """Returns the form of a value that the function uses without a copy."""
-        form = self.argument(value)[1]
-        return None if form and id(value) in self.seen and self._is_reached(value) else form
+        """Returns the form of a captured value. It is empty if the value is among the `loose` ones."""
+        is_long = type(value) in (str, bytes) and len(value) > _TEXT_SIZE_MAX  # type: ignore[arg-type]
+        if not is_long and (is_immutable_value(value) or issubclass(type(value), Enum)):
+            return self.argument(value)[1]
+
+        def compute() -> str | None:
+            digest = digest_of_value(value, self._program)
+            return str(digest) if digest else None
+
+        return "" if self._add_loose(value, compute) else None
+
+    def _add_loose(self, value: object, compute: Callable[[], str | None]) -> bool:
+        if form := self._first_forms.of(value, compute):
+            self.loose.append(form)
+        return bool(form)
 
     def _visit(self, value: Any, depth: int) -> _Part:
         cls = type(value)
@@ -214,9 +259,6 @@ class _Walk:
 
     def _is_shared(self, value: object) -> bool:
         return type(value) not in (tuple, frozenset) and id(value) in self._program
-
-    def _is_reached(self, value: object) -> bool:
-        return isinstance(self._program, ProgramObjects) and self._program.reaches(value)
 
     def _keep(self, value: object) -> _Part:
         self.kept.add(id(value))
@@ -272,9 +314,9 @@ class _Walk:
             vars(duplicate).update((name, one) for name, (one, _) in parts.items())
             return duplicate, _form("(", forms + self._copy_values(duplicate.__pydantic_extra__ or {}, depth))
         if self._kept_count > count or cls.__eq__ is object.__eq__ or hasattr(cls, "__del__"):
-            # An object with a connection or a lock has an identity. If it is the program's, steps may change it.
-            self._keep(value)
-            return value, None if self._is_reached(value) else _form("(", forms)
+            # An object with a connection or a lock has an identity.
+            self._add_loose(value, lambda: _form("(", forms))
+            return self._keep(value)
         is_frozen = getattr(getattr(value, "__dataclass_params__", None), "frozen", False)
         if is_frozen and all(attributes[name] is one for name, (one, _) in parts.items()):
             return value, _form("(", forms)

@@ -55,8 +55,6 @@ class Observed(asyncio.Future[Any]):
     is_seen = False
     holder: WorkflowTask | None = None
     """The task through which the code reads it."""
-    left_at: int | None = None
-    """The number of steps when `asyncio.wait` has last left it pending."""
 
     def __await__(self) -> Generator[Any, None, Any]:
         self.is_seen = True
@@ -78,11 +76,6 @@ class Observed(asyncio.Future[Any]):
         self.is_seen |= super().done()
         super().add_done_callback(callback, **options)
 
-    def remove_done_callback(self, callback: Any, /) -> int:
-        if not (super().done() or self.get_loop().is_closed()):
-            self.left_at = self.get_loop().execution.cursor.step_count  # type: ignore[attr-defined]
-        return super().remove_done_callback(callback)
-
 
 class WorkflowGather(_Branch, WorkflowFuture[Any], asyncio.tasks._GatheringFuture):  # type: ignore[name-defined, misc]
     """The future of `asyncio.gather`."""
@@ -97,8 +90,8 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
     variables: Context
     """The task's context. Python 3.11 has no `get_context`."""
     is_read = False
-    lost_at: int | None = None
-    """The number of steps when `asyncio.wait` has last left it pending."""
+    has_lost = False
+    """`asyncio.wait` has left it pending."""
 
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)
@@ -113,7 +106,7 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
 
     def done(self) -> bool:
         is_done = super().done()
-        if is_done and self.lost_at is not None:
+        if is_done and self.has_lost:
             self.is_read |= _is_reader(sys._getframe(1))
         return is_done
 
@@ -122,8 +115,7 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
         super().add_done_callback(callback, **options)
 
     def remove_done_callback(self, callback: Any, /) -> int:
-        if not (super().done() or self.get_loop().is_closed()):
-            self.lost_at = self.get_loop().execution.cursor.step_count  # type: ignore[attr-defined]
+        self.has_lost |= not super().done()
         return super().remove_done_callback(callback)
 
     @property

@@ -14,12 +14,12 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context, copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn, cast
+from typing import Any, NoReturn, Protocol, cast
 
 from ..._duration import seconds
 from ..._running_loop import RunningLoop
 from ..data.history import Entry
-from ..hangs.watchdog import thread_watchdog
+from ..hangs.watchdog import Watched, thread_watchdog
 from .asyncio_quirks import (
     coroutines_of_as_completed,
     frame_of_wait,
@@ -29,9 +29,6 @@ from .asyncio_quirks import (
 )
 from .futures import Observed, SignalTask, WorkflowFuture, WorkflowTask
 from .ordered_wait import keep_order_of_events
-
-if TYPE_CHECKING:
-    from ..replay.execution import Execution
 
 CALLBACKS_MAX = 1_000_000
 _THROWS_MAX = 1000
@@ -49,10 +46,29 @@ class _Timer(asyncio.TimerHandle):
         self._run()
 
 
+class LoopOwner(Watched, Protocol):
+    """What a loop needs from its execution."""
+
+    now: int
+    ending: Any
+    is_in_order: bool
+    is_making_value: bool
+
+    @property
+    def is_replaying(self) -> bool: ...
+    @property
+    def stop_reason(self) -> str | None: ...
+    def may_record(self) -> bool: ...
+    def start_waiting(self, step: _Timer) -> Entry | None: ...
+    def withdraw(self, step: int) -> None: ...
+    def stop_here(self, reason: str) -> None: ...
+    def stop_at(self, error: BaseException) -> None: ...
+
+
 class WorkflowLoop(asyncio.AbstractEventLoop):
     """Runs callbacks in the order of asyncio's own loop, and only during `run`."""
 
-    def __init__(self, execution: Execution) -> None:
+    def __init__(self, execution: LoopOwner) -> None:
         self.execution = execution
         self.tasks: dict[WorkflowTask, None] = {}
         """The tasks that have not ended, the oldest first."""

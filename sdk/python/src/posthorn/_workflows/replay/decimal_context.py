@@ -4,23 +4,19 @@ from __future__ import annotations
 
 import decimal
 import json
+from collections.abc import Callable
 from operator import attrgetter
-from typing import TYPE_CHECKING
 
 from ..._codec import dump_json
 from ..data.history import Entry
-
-if TYPE_CHECKING:
-    from .execution import Execution
 
 _SETTINGS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
 _settings_of = attrgetter(*_SETTINGS)
 _STEP = Entry(kind="run", name="decimal context")
 
 
-def use_decimal_context(execution: Execution, program: decimal.Context) -> None:
+def use_decimal_context(program: decimal.Context, expected: Entry | None, start: Callable[[Entry], object]) -> None:
     """Records a context that is not the default as the first step. A history without that step keeps the default."""
-    expected = execution.cursor.expected
     if expected is None and not _is_default(program):
         settings = {name: getattr(program, name) for name in _SETTINGS}
         settings["traps"] = sorted(signal.__name__ for signal, is_set in program.traps.items() if is_set)
@@ -29,7 +25,7 @@ def use_decimal_context(execution: Execution, program: decimal.Context) -> None:
         body = expected.body
     else:
         return
-    execution.start(Entry(kind=_STEP.kind, name=_STEP.name, body=body))
+    start(Entry(kind=_STEP.kind, name=_STEP.name, body=body))
     settings = json.loads(body)
     traps = [signal for signal in program.traps if signal.__name__ in settings["traps"]]
     decimal.setcontext(decimal.Context(**{name: settings[name] for name in _SETTINGS}, traps=traps))

@@ -8,37 +8,36 @@ import time
 import weakref
 from collections.abc import Awaitable, Callable
 from contextvars import Context, copy_context
-from dataclasses import dataclass
 from functools import partial
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Literal, Self
+from typing import Any, Self
 
+from ..._codec import is_past
 from ..._environment import Environment
 from ..._hooks import Hooked, HookInfo, workflow_hooks
 from ..._scope import running
-from ..._source_lines import describe_error, line_of_function, with_line
-from ..._strict import Strictness, current_strictness, strictness
+from ..._source_lines import with_line
 from ..._user import parse_user
 from ..._wire.items import check_size
 from ..._worker.hang_policy import HangPolicy
 from ..._worker.task import logger
-from ...errors import TooLargeError
-from ..data.failures import decisive_error, failure_reason
+from ...errors import EncodeError, TooLargeError
+from ..data.failures import Misuse, failure_reason
 from ..data.history import Entry
-from ..data.plain_data import captured_names, digest_of_message
+from ..data.plain_data import FirstForms, digest_of_message
 from ..event_loop.blocking_io import watch_blocking_io
 from ..event_loop.lines import raising_line, running_line, waiting_lines
 from ..event_loop.loop import WorkflowLoop
+from ..function_kind import WorkflowKind
+from ..functions.call import Call
+from ..functions.captures import Captures
 from ..hangs.watchdog import thread_watchdog
-from .cursor import Cursor, Mismatch, OpenStep
+from .cursor import Mismatch, OpenStep
 from .decimal_context import use_decimal_context
+from .digests import Digests
 from .notes import Notes
+from .run_state import Ending, RunState
 from .unawaited import Unawaited
-
-if TYPE_CHECKING:
-    from ..attempts.attempt import Call
-    from ..workflow import Workflow
-    from .captures import LateValues
 
 Code = Callable[[], Awaitable[bytes | None]]
 
@@ -49,95 +48,75 @@ TIMED_KINDS = ("sleep", "signal", "update")
 _UNWIND_SHARE = 0.1
 
 
-@dataclass(frozen=True, slots=True)
-class Ending:
-    verdict: Literal["done", "continued", "failed", "stopped"]
-    body: bytes | None = None
-    reason: str | None = None
-
-
-class Misuse(RuntimeError):
-    """Code outside of a workflow has used its steps."""
-
-
-class Execution:
+class Execution(RunState):
     """Belongs to the worker's event loop. Each user holds it in a `with` block, and the last one closes it.
 
-    Its code gets a copy of its caller's context variables. They include the strictness and the hooks.
+    Its code gets a copy of its caller's context variables. They include the hooks.
     """
 
     # Python is slow with more than 30 attributes in a dictionary.
     __slots__ = (
-        "__weakref__",
         "_context",
         "_holders",
         "attributes",
-        "body_max",
-        "cursor",
+        "digests",
         "end_count",
-        "ending",
         "environment",
         "event_at",
         "event_count",
+        "first_forms",
         "functions",
         "hang",
         "hang_policy",
         "has_code_ended",
-        "history",
         "is_assuming",
         "is_cleaning_up",
-        "is_event_new",
         "is_in_order",
         "is_in_predicate",
         "is_making_value",
-        "is_strict",
-        "late_values",
-        "loop",
         "may_assume",
-        "may_log",
         "misuse",
         "name",
+        "new_captures",
         "notes",
         "now",
         "progress",
         "revisions",
         "signal_handlers",
         "steps_without_replay",
-        "strictness",
         "task_at",
         "traceparent",
         "unawaited",
         "versions",
-        "workflow",
     )
 
     of = "workflow"
     is_open = True
-    reports_doubts = False
 
     def __init__(
         self,
-        workflow: Workflow[..., Any],
+        workflow: WorkflowKind[..., Any],
         name: str,
         history: list[Entry],
         body_max: int,
         environment: Environment,
         hang_policy: HangPolicy | None = None,
+        release: int = 0,
     ) -> None:
         watch_blocking_io()
-        self.workflow = workflow
+        super().__init__(workflow, history, body_max, WorkflowLoop(self))  # type: ignore[abstract]
         self.name = name
-        self.history = history
-        self.body_max = body_max
         self.environment = environment
         self.hang_policy = hang_policy or HangPolicy()
-        self.cursor = Cursor(history)
-        self.loop = WorkflowLoop(self)  # type: ignore[abstract]
+        self.digests = Digests(history, release)
+        self.first_forms = FirstForms()
         self.functions: dict[int, Call] = {}
         """The functions of open steps and of compensations."""
+        self.new_captures: list[Captures] = []
+        """Those that the code has made since it last waited."""
         self.versions: dict[str, int] = {}
         """The guards that the code has asked for, with the numbers that it got."""
-        self.may_assume = len(history) > 1 and not history[-1].unfinished
+        self.may_assume = not self.is_unfinished
         """A guard at the end of the history counts as passed. See `has_assumed_wrongly`."""
         self.is_assuming = False
         self.revisions = workflow.revisions
@@ -150,8 +129,6 @@ class Execution:
         self.signal_handlers: dict[str, object] = {}
         self.is_in_order = False
         """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
-        self.is_event_new = False
-        """No execution has seen the last event before."""
         self.event_count = 0
         self.end_count = 0
         self.steps_without_replay = 0
@@ -159,12 +136,10 @@ class Execution:
         self.progress: bytes | None = None
         self.attributes: dict[str, str | None] = {}
         """The changes since the last result."""
-        self.ending: Ending | None = None
         self.misuse: str | None = None
         """Describes a use of `w` from outside. Any thread may set it."""
         self.hang: str | None = None
         """Describes code that has not yielded in time. The watchdog's thread may set it."""
-        self.may_log = False
         self.has_code_ended = False
         self.is_cleaning_up = False
         self.is_making_value = False
@@ -174,14 +149,9 @@ class Execution:
         # Only its history may give a run another decimal context than the default one.
         self._context.run(decimal.setcontext, decimal.Context())
         self._context.run(running.set, self)
-        service = current_strictness()
-        self.is_strict = service.is_strict
-        self.strictness = Strictness(service.is_strict, service.warn)
-        """This one only warns while the code replays entries of version 0.4."""
-        self._context.run(strictness.set, self.strictness)
+        self._context.run(is_past.set, self._tolerates)
         self.notes = Notes(self)
-        self.late_values: LateValues | None = None
-        self.unawaited = self._context.run(Unawaited, self)
+        self.unawaited = Unawaited(self)
 
     def __enter__(self) -> Self:
         self.hold()
@@ -199,7 +169,7 @@ class Execution:
             self.may_log = False
             self.stop("it has left the worker's memory")
             self.functions.clear()
-            self.late_values = None
+            self.first_forms = FirstForms()
             hang = self.hang
             self._context.run(self.loop.close)
             self.signal_handlers.clear()
@@ -224,8 +194,9 @@ class Execution:
         return self.loop.is_running() and (not self.may_log or self.is_assuming or self.cursor.is_replaying)
 
     @property
-    def stop_reason(self) -> str | None:
-        return self.ending.reason if self.ending and self.ending.verdict == "stopped" else None
+    def outcome(self) -> Ending | None:
+        """The ending, unless the run still waits for steps that its code has not awaited."""
+        return None if self.unawaited.pending and not self.stop_reason else self.ending
 
     @property
     def hang_seconds(self) -> float:
@@ -290,7 +261,7 @@ class Execution:
         Earlier code may have passed a guard at the end of the history without recording anything, so the guard gives 0.
         If the code then adds an entry or does not wait, no code had passed it.
         """
-        return self.is_assuming and bool(self.cursor.has_added or self.ending or self._first_awaited() is None)
+        return self.is_assuming and bool(self.cursor.has_added or self.outcome or self._first_awaited() is None)
 
     def follow(self, earlier: Execution) -> None:
         """Gives a guard at the end of the history its number."""
@@ -306,9 +277,14 @@ class Execution:
         self.event_at = event.at or self.event_at
         self.now = event.since or self.event_at
         self.is_in_order, self.is_event_new = event.since is not None, is_new
-        if step.start.kind != "on_cancel":
-            self.strictness.is_strict = self.is_strict and (is_new or self.is_in_order)
-        self._run(lambda: step.on_event(event))
+        if self.ending is None:
+            self._run(lambda: step.on_event(event))
+        # A run whose code has ended stays open for its sends and its pending steps, and records outcomes meanwhile.
+        elif step.start.kind == "on_cancel":
+            self.ending = Ending("done")
+            self.unawaited.forget()
+        else:
+            self.unawaited.on_late_event(event)
 
     def may_record(self) -> bool:
         """Returns false if the execution is over. Raises `Misuse` for a caller that is not its workflow code."""
@@ -335,10 +311,14 @@ class Execution:
         try:
             if start.body and not start.digest and start.kind not in ("run", "version", "write"):
                 start.digest = digest_of_message(start.body, start.routingKey)
-            if start.digest and self.revisions:
-                start.revision = self.revisions.get(start.revised_name) or None
+            if start.digest:
+                start.release = self.digests.release
+                if self.revisions:
+                    start.revision = self.revisions.get(start.revised_name) or None
             if self.cursor.is_replaying and self.cursor.has_next(start):
                 self.compare_digests(start, self.history[self.cursor.matched])
+            elif self.cursor.expected is None and (reason := self.digests.check_new(start)):
+                self.stop_here(reason)
             elif start.body:
                 check_size(start.body, self.body_max, "the value")
             return None if self.ending else self.cursor.start(start)
@@ -349,18 +329,8 @@ class Execution:
             start.earlier_digests = None
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
-        if recorded.digest == start.digest or not (recorded.digest and start.digest):
-            return
-        if start.has_function and captured_names(recorded.digest) != captured_names(start.digest):
-            return
-        if recorded.revision == start.revision and recorded.digest not in (start.earlier_digests or tuple)():
-            name = start.revised_name
-            self.refuse(
-                f"its code gives '{name}' other data than its history has recorded. Sort sets, and take times and "
-                "random values from `w`. If the change is on purpose, guard it with `w.version`, or give the workflow "
-                f"the option revisions={{{name!r}: {(start.revision or 0) + 1}}}",
-                running_line(self.workflow.module) or line_of_function(self.workflow),
-            )
+        if reason := self.digests.compare(start, recorded):
+            self.stop_here(reason)
 
     def start_waiting(self, step: OpenStep) -> Entry | None:
         start = step.start
@@ -413,41 +383,7 @@ class Execution:
             self.refuse(
                 f"its code raises {type(error).__name__} after `w.continue_as_new`, so that exception is lost",
                 raising_line(error, self.workflow.module),
-                self.strictness.is_strict,
             )
-
-    def stop(self, reason: str) -> None:
-        self.ending = self.ending or Ending("stopped", reason=reason)
-
-    def overrule(self, reason: str) -> None:
-        """Stops the run, even if its code has returned."""
-        if not self.stop_reason:
-            self.ending = Ending("stopped", reason=reason)
-
-    def refuse(self, text: str, line: str | None, stops: bool | None = None) -> None:
-        """Stops a strict run, and warns in any other. The text must not vary with the run or its values."""
-        text = with_line(text, line or line_of_function(self.workflow))
-        if self.is_strict if stops is None else stops:
-            self.overrule(text)
-        else:
-            self.strictness.warn(text)
-
-    def doubt(self, text: str, line: str | None) -> None:
-        """Only the check before a deploy reports what a history of version 0.4 cannot confirm."""
-        if self.reports_doubts:
-            self.refuse(text, line, stops=False)
-
-    def stop_here(self, reason: str) -> None:
-        """Names the line at which the code runs, or else those at which it waits."""
-        if self.ending is None:
-            module = self.workflow.module
-            line = (self.loop.is_running() and running_line(module)) or waiting_lines(self.loop, module)
-            self.stop(with_line(reason, line or line_of_function(self.workflow)))
-
-    def stop_at(self, error: BaseException) -> None:
-        if self.ending is None:
-            described = describe_error(decisive_error(error), self.workflow)
-            self.stop(f"its code raised an exception after step {self.cursor.step_count}: {described}")
 
     def stop_if_stalled(self) -> None:
         if self._first_awaited() is not None:
@@ -459,6 +395,12 @@ class Execution:
             )
         else:
             self.stop_here("its code waits for something that is not a step, and no step is open that could wake it")
+
+    def _tolerates(self, error: Exception) -> bool:
+        """Decides about a value that a codec would refuse. Code that caught the error would not replay."""
+        if isinstance(error, EncodeError) and not self.is_past:
+            self.stop(str(error))
+        return self.is_past
 
     def _describe(self, error: Exception) -> str:
         if isinstance(error, Mismatch) and error.is_at_sleep and self.loop.conditions:
@@ -476,11 +418,10 @@ class Execution:
             return
         self.now = self.event_at = self.cursor.advance(begun).at or 0
         self.is_event_new = begun.note is None and len(self.history) == 1
-        self.strictness.is_strict = self.is_strict and (self.is_event_new or begun.note is not None)
         program = decimal.getcontext()
 
         def first() -> None:
-            use_decimal_context(self, program)
+            use_decimal_context(program, self.cursor.expected, self.start)
             self.loop.create_task(self._run_code(lambda: self.workflow.execute(self, begun)))
 
         self._run(first)
@@ -494,11 +435,7 @@ class Execution:
         if not self.cursor.is_awaited(event):
             awaited = self._first_awaited() or "something that is not a step"
             raise Mismatch(event, "ends" if self.ending else f"waits for {awaited}")
-        if self.ending is None:
-            self.deliver(event, is_new=False)
-        # A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
-        elif self._close(event).start.kind == "on_cancel":
-            self.ending = Ending("done")
+        self.deliver(event, is_new=False)
         return True
 
     def _close(self, event: Entry) -> OpenStep:
@@ -508,9 +445,10 @@ class Execution:
     def _run(self, first: Callable[[], object]) -> None:
         try:
             self._context.run(self.loop.run, first)
-            if self.late_values and not self.stop_reason:
-                self.late_values.check()
-            if not self.stop_reason and (self.ending or self.loop.failed or self.unawaited.has_losers):
+            if self.new_captures:
+                Captures.settle(self.new_captures, self.event_count)
+                self.new_captures.clear()
+            if not self.stop_reason and (self.ending or self.loop.failed):
                 self._context.run(self.unawaited.check)
         except Exception as error:
             self.stop_at(error)

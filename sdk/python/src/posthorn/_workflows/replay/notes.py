@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Container
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from contextvars import copy_context
+from typing import Any, NamedTuple
 
-from ..._codec import dump_json, keep_unset, parse_json
+from ..._codec import dump_json, is_past, keep_unset, parse_json, without_trailer
 from ..._codec.parts import differs, is_model
 from ..._wire.items import Bodies, Item
 from ...errors import DecodeError, Reject
@@ -14,12 +15,12 @@ from ..data.history import Entry
 from ..data.json_fields import Path, changed_path, missing_paths, replaced, with_fields
 from ..data.plain_data import digest_of_value
 from ..data.readers import UNKNOWN, Reader
-from ..tasks.lost_signals import Loss
-
-if TYPE_CHECKING:
-    from .execution import Execution
+from .run_state import RunState
 
 _TAKEN = b'{"as":"taken"}'
+# The note of the input has this field. Runs of version 0.5 lack it, and their code may have ignored fields all along.
+_KEEPS_FIELDS = "keepsFields"
+_TAKEN_INPUT = dump_json({"as": "taken", _KEEPS_FIELDS: True})
 # One result carries only a part of the notes that a new field adds to a long history.
 _AMENDED_COUNT_MAX = 500
 _AMENDED_SIZE_MAX = 1 << 20
@@ -28,6 +29,15 @@ _CAUSE_SIZE_MAX = 300
 
 class Unreadable(Exception):
     """The code cannot be given what it was given before. The run has stopped."""
+
+
+class Loss(NamedTuple):
+    """A signal or an update that the run has not read, or has read only in part."""
+
+    subject: str
+    """Names the signal or update."""
+    text: str
+    is_partial: bool = False
 
 
 class Subject(NamedTuple):
@@ -49,7 +59,7 @@ class Subject(NamedTuple):
 
 
 class Notes:
-    def __init__(self, execution: Execution) -> None:
+    def __init__(self, execution: RunState) -> None:
         self.execution = execution
         self._new: list[Entry] = []
         self._amended: list[Entry] = []
@@ -74,7 +84,9 @@ class Notes:
         if reader.what in ("input", "result"):
             # The run has failed or stopped here, so nothing depends on that decision.
             return self._read_new(subject)
-        reader.decode(entry.body)
+        context = copy_context()
+        context.run(is_past.set, lambda _: False)
+        context.run(reader.decode, entry.body)
         if reader.what == "signal":
             self._lose(subject, f"earlier code has skipped {subject.words}, which this code can read: send it again")
         raise DecodeError(f"the {reader.what} was invalid when it arrived")
@@ -84,7 +96,7 @@ class Notes:
         if not subject.reader.keeps_body and b"{" in (subject.entry.body or b""):
             data = _data_of(subject.entry)
             if path := _ignored_path(subject.reader, data, subject.reader.given(value, data)):
-                self.execution.refuse(_ignoring(subject, path), subject.line, self.execution.strictness.is_strict)
+                self._refuse_ignored(subject, path)
 
     def for_result(self, bodies: Bodies) -> list[Item]:
         """A release that stops the run does not amend its notes."""
@@ -124,14 +136,13 @@ class Notes:
             given = reader.given(value, data)
             if given is not UNKNOWN and given != data:
                 ignored = sorted({".".join(path) for path in missing_paths(data, given)})
-                self._write(
-                    entry, {"as": "taken", "value": given} | ({"ignored": ignored} if ignored else {}), self._new
-                )
+                note = {"as": "taken", "value": given} | ({"ignored": ignored} if ignored else {})
+                self._write(entry, note | ({} if subject.start else {_KEEPS_FIELDS: True}), self._new)
                 if ignored and reader.what in ("signal", "update"):
                     self._check_unknown_fields(subject, value, data, given)
                 return value
         if reader.what != "result" or entry.note:
-            entry.note = _TAKEN
+            entry.note = _TAKEN if subject.start else _TAKEN_INPUT
             self._new.append(entry)
         return value
 
@@ -141,6 +152,15 @@ class Notes:
             text = f"its code has taken {subject.words} without the field '{path[-1][:_CAUSE_SIZE_MAX]}'"
             remedy = "Add the field to the type, and send it only to runs whose release has it"
             self._lose(subject, f"{text}, which its type lacks. {remedy}", is_partial=True)
+
+    def _refuse_ignored(self, subject: Subject, path: Path) -> None:
+        execution = self.execution
+        keeps_fields = _KEEPS_FIELDS in parse_json(execution.history[0].note or _TAKEN)
+        (execution.overrule if keeps_fields else execution.refuse)(
+            f"its code ignores the field '{path[-1]}' of {subject.words}, which the run has read: "
+            "keep the field while such runs are open, or keep its recorded name with posthorn.JsonName",
+            subject.line,
+        )
 
     def _lose(self, subject: Subject, text: str, *, is_partial: bool = False) -> None:
         self.losses.append(Loss(subject.words, text, is_partial))
@@ -157,7 +177,7 @@ class Notes:
                 )
                 execution.doubt(text, subject.line)
             raise
-        if execution.reports_doubts and not reader.keeps_body:
+        if execution.doubts is not None and not reader.keeps_body:
             data = _data_of(subject.entry)
             if path := _ignored_path(reader, data, reader.given(value, data)):
                 text = f"its code ignores the field '{path[-1]}' of {subject.words}, which the run may have read"
@@ -172,7 +192,7 @@ class Notes:
         if given is UNKNOWN or given == before:
             return value
         if path := _ignored_path(reader, data, given, set(note.get("ignored", ()))):
-            self.execution.refuse(_ignoring(subject, path), subject.line)
+            self._refuse_ignored(subject, path)
         if (amended := with_fields(before, given)) != before:
             self._write(entry, {**note, "value": amended}, self._amended)
         return value
@@ -191,16 +211,16 @@ class Notes:
             place = f"the field '{path[-1]}' of " if path and path[-1] != "*" else ""
             problem = f"its code would be given another value for {place}{subject.words} than the run was given"
         # The body comes first, because a validator that converts would change the recorded value a second time.
-        has_defaults = before is not data and (fresh is UNKNOWN or _survives_json(reader, fresh, data, given))
+        has_defaults = before is not data and (fresh is UNKNOWN or _survives_json(subject, fresh, data, given))
         for candidate in (with_fields(data, before, given), before) if has_defaults else ():
             with suppress(DecodeError, Reject):
-                value = reader.decode(dump_json(candidate))
+                value = _decode_with_types(subject, candidate)
                 restored = reader.given(value, data)
                 if restored is not UNKNOWN and changed_path(before, restored) is None:
                     keep_unset(value, fresh)
                     return value, restored
         remedy = "Restore its type hints and defaults. A field that you add needs a default"
-        self.execution.refuse(f"{problem}. {remedy}", subject.line, True)
+        self.execution.overrule(f"{problem}. {remedy}", subject.line)
         raise Unreadable
 
     def _write(self, entry: Entry, note: Item, unsent: list[Entry]) -> None:
@@ -240,17 +260,17 @@ def _has_effect(reader: Reader, data: Any, path: Path) -> bool:
         return True
 
 
-def _survives_json(reader: Reader, value: Any, data: Any, given: Any) -> bool:
+def _decode_with_types(subject: Subject, data: Any) -> Any:
+    """Reads other data with the type trailer of the entry's body."""
+    body = subject.entry.body or b""
+    return subject.reader.decode(dump_json(data) + body[len(without_trailer(body)) :])
+
+
+def _survives_json(subject: Subject, value: Any, data: Any, given: Any) -> bool:
     """A default without a hint, such as a `Decimal`, would come back from its note as a string."""
     try:
-        again = reader.decode(dump_json(with_fields(data, given)))
+        again = _decode_with_types(subject, with_fields(data, given))
     except (DecodeError, Reject):
         return True
-    return again == value or digest_of_value(again) == digest_of_value(value) or reader.given(again, data) != given
-
-
-def _ignoring(subject: Subject, path: Path) -> str:
-    return (
-        f"its code ignores the field '{path[-1]}' of {subject.words}, which the run has read: "
-        "keep the field while such runs are open, or keep its recorded name with posthorn.JsonName"
-    )
+    is_same = again == value or digest_of_value(again) == digest_of_value(value)
+    return is_same or subject.reader.given(again, data) != given

@@ -6,7 +6,7 @@ import logging
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import datetime
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Any, NoReturn, TypeVar, overload
 from uuid import UUID
 
@@ -16,17 +16,15 @@ from ..._duration import Duration, date_of, datetime_of, time_left, time_limit
 from ..._kind import message_json, publication
 from ..._output import Output
 from ..._user import User, parse_user
-from ..data.added_fields import earlier_digests_of_message
 from ..data.history import Entry
 from ..data.readers import Reader
 from ..event_loop.lines import calling_line
 from ..event_loop.loop import Abandoned
 from ..messages import Signal, Update
-from ..replay.execution import Ending
 from ..replay.notes import Subject
+from ..replay.run_state import Ending
 from .clean_up import CancelHandler, CleanUp
 from .conditions import Condition
-from .dropped_waits import refuse_if_dropped
 from .handler_calls import handler_call
 from .receiving import Receive, ReceiveSignal, SignalStep, UpdateRequest, answer_all
 from .run_logger import RunLogger
@@ -86,7 +84,6 @@ class WorkflowContext(Steps):
             Its value, or `None` after the timeout. For a signal without a value: whether it came.
             The step then has the sender as its `user`.
         """
-        refuse_if_dropped(self._execution, "signal")
         return ReceiveSignal(self._execution, Signal.checked(signal), time_limit(timeout))
 
     @overload
@@ -121,7 +118,6 @@ class WorkflowContext(Steps):
         """
         if not callable(predicate):
             raise TypeError(f"`w.condition` needs a function, such as `lambda: is_paid`, but got {predicate!r}")
-        refuse_if_dropped(self._execution, "condition")
         return Condition(self._execution, predicate, None if timeout is None else time_left(timeout))
 
     @overload
@@ -130,7 +126,6 @@ class WorkflowContext(Steps):
     def update(self, update: Update[T, R], /, *, timeout: Duration | None) -> Step[UpdateRequest[T, R] | None]: ...
     def update(self, update: Update[Any, Any], /, *, timeout: Duration | None = None) -> Step[Any]:
         """Waits for the next such update, which the code must answer once. Returns `None` after the timeout."""
-        refuse_if_dropped(self._execution, "update")
         return Receive(self._execution, Update.checked(update), time_limit(timeout))
 
     @overload
@@ -165,12 +160,10 @@ class WorkflowContext(Steps):
 
     def sleep(self, duration: Duration, /) -> Step[None]:
         """Waits durably, without holding a worker. A negative duration ends the wait at once."""
-        refuse_if_dropped(self._execution, "sleep")
         return Sleep(self._execution, Entry(kind="sleep", within=time_left(duration)))
 
     def sleep_until(self, instant: datetime, /) -> Step[None]:
         """Waits durably until a datetime that has a time zone. A past one ends the wait at once."""
-        refuse_if_dropped(self._execution, "sleep_until")
         return Sleep(self._execution, Entry(kind="sleep", until=max(date_of(instant), 1)))
 
     def any(self, *steps: Step[Any]) -> Step[Step[Any]]:
@@ -186,14 +179,12 @@ class WorkflowContext(Steps):
         waits = [step for step in steps if isinstance(step, Wait)]
         if not steps or len(waits) != len(steps):
             raise TypeError("`w.any` needs one or more steps: use asyncio.wait for tasks and other futures")
-        refuse_if_dropped(self._execution, "any")
         return Race(self._execution, waits)
 
     def publish(self, exchange: str, routing_key: str, message: object = None, *, type: str = "message") -> None:
         """Publishes JSON to an exchange once."""
         fields = publication(exchange, routing_key, type)
         start = Entry(kind="publish", name=fields.pop("exchange"), body=message_json(message), **fields)
-        start.earlier_digests = partial(earlier_digests_of_message, start.body, start.routingKey, message)
         self._execution.start(start)
 
     def write(self, output: Output[T], value: T, /) -> None:

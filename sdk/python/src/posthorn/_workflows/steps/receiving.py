@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-from functools import partial
 from typing import Any, Generic, TypeVar
 
 from ..._reasons import encode_reason, reason_of
@@ -11,7 +10,6 @@ from ..._source_lines import with_line
 from ..._user import User, parse_user
 from ..._worker.task import REASON_SIZE_MAX
 from ...errors import DecodeError, Reject, detail_of
-from ..data.added_fields import earlier_digests_of_message
 from ..data.failures import failure_reason
 from ..data.history import Entry
 from ..data.plain_data import digest_of_message, digest_of_text
@@ -64,7 +62,7 @@ class UpdateRequest(Generic[T, R]):
 
     def reply(self, value: R) -> None:
         """Answers the caller."""
-        self._answer(self._update.reply_codec.encode_result(value, "reply"), None, value)
+        self._answer(self._update.reply_codec.encode_result(value, "reply"), None)
 
     def refuse(self, reason: str, *, code: str | None = None, data: object = None) -> None:
         """Raises a `RejectedError` in the caller. The run goes on. `code` and `data` are as in `Reject`."""
@@ -73,14 +71,13 @@ class UpdateRequest(Generic[T, R]):
     def _refuse(self, encoded: str) -> None:
         self._answer(None, (encoded or _REFUSED)[:REASON_SIZE_MAX])
 
-    def _answer(self, body: bytes | None, reason: str | None, value: object = None) -> None:
+    def _answer(self, body: bytes | None, reason: str | None) -> None:
         name = self._update.name
         if self._execution.may_record() and self._is_answered:
             self._execution.stop_here(f"its code answers the update '{name}' twice")
         self._is_answered = True
         digest = _REFUSAL_DIGEST if reason else digest_of_message(body)
         start = Entry(kind="answer", name=name, answers=self._step, body=body, reason=reason, digest=digest)
-        start.earlier_digests = partial(earlier_digests_of_message, body, None, value)
         self._execution.start(start)
 
 
@@ -154,10 +151,10 @@ class Receive(Observed, Wait):
             if isinstance(message, Update):
                 value = UpdateRequest(execution, message, event, value)
             if not (self.races or (self.holder.is_awaited if self.holder else self._callbacks)):
-                execution.unawaited.on_taken(self)
+                execution.unawaited.signals.append(self)
                 self.is_excused, self.is_seen = self.is_seen, False
             elif not self.holder:
-                execution.unawaited.on_awaited(self)
+                execution.unawaited.on_awaited(self, self.start.label)
             self.set_result(self._is_flag or value)
 
 

@@ -24,8 +24,7 @@ class ReplayFilter(logging.Filter):
 
     def filter(self, record: logging.LogRecord) -> bool:
         loop = asyncio._get_running_loop()
-        # The worker warns only once, and may find a mistake only in a replay.
-        return not (isinstance(loop, WorkflowLoop) and loop.execution.is_replaying) or record.name == "posthorn.worker"
+        return not (isinstance(loop, WorkflowLoop) and loop.execution.is_replaying)
 
 
 class RunLogger(logging.LoggerAdapter[logging.Logger]):

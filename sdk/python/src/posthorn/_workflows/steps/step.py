@@ -43,7 +43,6 @@ class Step(_Base[T]):
                     "its code uses a wait as a truth value, which is always true: "
                     "add `await`, or compare it with `None`",
                     f"{caller.f_code.co_filename}:{caller.f_lineno}",
-                    execution.strictness.is_strict if execution.cursor.is_replaying else execution.is_strict,
                 )
         return True
 
@@ -202,7 +201,7 @@ class Request(Wait):
             execution.unawaited.steps[start.step] = self
 
     def __bool__(self) -> bool:
-        """Correct code tests an optional step, and `Unawaited` finds one that is never awaited."""
+        """Correct code tests an optional step, and the run waits for one that is never awaited."""
         return True
 
     def result(self) -> Any:

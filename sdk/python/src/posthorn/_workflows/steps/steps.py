@@ -7,7 +7,7 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import lru_cache, partial
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
 from ..._arguments import check_options, check_string
 from ..._codec import ANY, Codec, result_codec
@@ -15,20 +15,17 @@ from ..._duration import delay_of, time_limit
 from ..._kind import Message, handler_of, name_of, untyped_message
 from ..._wire.items import without_none
 from ..activity import Activity
-from ..attempts.attempt import Call
-from ..data.added_fields import earlier_digests_of_call, earlier_digests_of_message
 from ..data.history import Entry
-from ..data.plain_data import Arguments
-from ..data.program_objects import ProgramObjects
+from ..data.plain_data import Arguments, ProgramVariables
 from ..event_loop.lines import calling_line
+from ..function_kind import WorkflowKind
+from ..functions.added_fields import earlier_digests_of_call
+from ..functions.call import Call
+from ..functions.captures import Captures
 from ..messages import RunMessage, Signal, Update
 from ..options import POLICY, StepOptions, check_reuse, policy_of
-from ..replay.captures import Captures, LateValues
 from ..replay.execution import Execution
 from .step import Request, Step
-
-if TYPE_CHECKING:
-    from ..workflow import Workflow
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -62,7 +59,7 @@ class Steps:
         """Runs a function that may do I/O, retries it, and records its result in the form of its return hint.
 
         The arguments can be any objects. Their plain data is copied, and a replay compares its digest.
-        The function must not use `w`.
+        The function must not use `w`. It sees the values that its variables have at this call.
         """
         options = self._allowed("step", *POLICY, "name", "total_timeout", "undo", "undo_options")
         start = self._function_entry("function", function)
@@ -73,8 +70,6 @@ class Steps:
         call = self._call_of(start, function, args, kwargs, codec)
         step = Request(self._execution, start, codec)
         self._execution.functions[start.step] = call
-        if call.captures:
-            self._late_values().add_step(start.step, call.captures, step.line)
         if undo:
             undo.undoes = start.step
             self._compensate(undo, self._call_of(undo, options["undo"], (), {}, None, undone=codec))
@@ -148,7 +143,7 @@ class Steps:
         start.policy = policy_of(options)
         return Request(self._execution, start, codec)
 
-    def child(self, workflow: Workflow[P, R], id: str | None, /, *args: P.args, **kwargs: P.kwargs) -> Step[R]:
+    def child(self, workflow: WorkflowKind[P, R], id: str | None, /, *args: P.args, **kwargs: P.kwargs) -> Step[R]:
         """Runs another workflow. The id `None` makes a unique one.
 
         The child is cancelled if this run ends first, unless it has the option `detached`.
@@ -156,10 +151,10 @@ class Steps:
         options = self._allowed("child", "timeout", "reuse", "detached")
         if not isinstance(detached := options.get("detached", False), bool):
             raise TypeError(f"'detached' must be True or False, but is {detached!r}")
-        if not isinstance(workflow, type(self._execution.workflow)):
+        if not isinstance(workflow, WorkflowKind):
             raise TypeError(f"{workflow!r} is not a workflow")
         message = handler_of(workflow).message(args, kwargs)
-        start = _entry("child", f"{workflow.name}/" if id is None else workflow.address(id), message, args, kwargs)
+        start = _entry("child", f"{workflow.name}/" if id is None else workflow.address(id), message)
         start.within = time_limit(options.get("timeout"))
         start.reuse = check_reuse(options.get("reuse"))
         start.detached = detached or None
@@ -225,54 +220,43 @@ class Steps:
         while type(function) is partial:
             args, kwargs = (*function.args, *args), {**function.keywords, **kwargs}
             function = function.func
-        execution, may_capture = self._execution, Captures.are_possible(function, result is None)
+        execution, may_capture = self._execution, Captures.are_possible(function)
         arguments = None if may_capture else Arguments.simple(args, kwargs)
         captures = None
         if arguments is None or execution.cursor.is_replaying:
             # A mock, a cache or a registry of the program is not the run's data, even if it is a plain list.
             names, workflow = sys._getframe(2).f_globals, execution.workflow
-            program = ProgramObjects(lambda: [*names.values(), *workflow.outer_values()])
-            captures = Captures(function, execution, program) if may_capture else None
-            captured = captures.at_call if captures else {}
-            arguments = arguments or Arguments.copied(function, args, kwargs, captured, program)
+            program = ProgramVariables(lambda: [*names.values(), *workflow.outer_values()])
+            if may_capture and (found := Captures(function, workflow.code, program, result is not None)).cells:
+                execution.new_captures.append(captures := found)
+            captured = captures.values if captures else {}
+            arguments = arguments or Arguments.copied(function, args, kwargs, captured, program, execution.first_forms)
             start.earlier_digests = partial(earlier_digests_of_call, function, args, kwargs, captured, program)
-            if captures and captured and result:
-                captures.remember()
-        start.digest = arguments.digest
-        may_stop = result is not None and self._options.get("attempts") != 1
-        captures = captures if captures and captures.cells else None
-        outputs = execution.workflow.outputs
-        return Call(start.name or "", function, arguments, result, undone, captures, may_stop, outputs)
+        start.digest, start.is_loose = arguments.digest, arguments.is_loose
+        return Call(start.name or "", function, arguments, result, undone, captures, execution.workflow.outputs)
 
     def _compensate(self, start: Entry, call: Call) -> None:
         execution = self._execution
         if execution.start(start):
             execution.functions[start.step] = call
-            if call.captures:
-                self._late_values().add(call.captures, calling_line())
             if inspect.isgeneratorfunction(call.function) or inspect.isasyncgenfunction(call.function):
                 text = "a compensation is a generator function, so its body would never run: remove its `yield`"
-                execution.refuse(text, calling_line(), execution.strictness.is_strict)
-
-    def _late_values(self) -> LateValues:
-        execution = self._execution
-        execution.late_values = execution.late_values or LateValues(execution)
-        return execution.late_values
+                execution.refuse(text, calling_line())
 
 
 def message_entry(kind: str, target: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Entry, Codec[Any]]:
     """Returns the start of a step that sends a message, and the codec of the reply."""
     if isinstance(target, str):
         message, codec = _message_by_name(*args, **kwargs)
-        return _entry(kind, check_string(target, "the receiver"), message, args, kwargs), codec
+        return _entry(kind, check_string(target, "the receiver"), message), codec
     handler = handler_of(target)
     if isinstance(target, Activity):
         if kind == "ask":
             raise TypeError(f"'{target.name}' is an activity: use `w.activity`")
-        return _entry(kind, target.name, handler.message(args, kwargs), args, kwargs), handler.signature.result
+        return _entry(kind, target.name, handler.message(args, kwargs)), handler.signature.result
     if not args:
         raise TypeError(f"the id of the '{handler.kind.name}' is missing: pass it after the handler")
-    start = _entry(kind, handler.kind.address(args[0]), handler.message(args[1:], kwargs), args, kwargs)
+    start = _entry(kind, handler.kind.address(args[0]), handler.message(args[1:], kwargs))
     return start, handler.signature.result
 
 
@@ -292,6 +276,5 @@ def _message_by_name(type: str | RunMessage[Any], value: object = None, /) -> tu
     return type.message(value), type.reply_codec if isinstance(type, Update) else ANY
 
 
-def _entry(kind: str, to: str, message: Message, *values: object) -> Entry:
-    earlier = partial(earlier_digests_of_message, message.body, None, values)
-    return Entry(kind=kind, name=to, type=message.type, body=message.body, earlier_digests=earlier)
+def _entry(kind: str, to: str, message: Message) -> Entry:
+    return Entry(kind=kind, name=to, type=message.type, body=message.body)

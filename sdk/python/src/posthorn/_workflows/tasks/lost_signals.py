@@ -6,19 +6,11 @@ of an invalid signal could then stop a run.
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from ..._worker.task import TaskHost
+from ..replay.notes import Loss
 
-# The node lists 32 warnings of a worker. Senders must not displace those about the code.
+# The node lists 32 warnings of a worker. Senders must not fill that list.
 _LISTED_MAX = 8
-
-
-class Loss(NamedTuple):
-    subject: str
-    """Names the signal or update."""
-    text: str
-    is_partial: bool = False
 
 
 class LostSignals:
@@ -37,4 +29,4 @@ class LostSignals:
             return
         listed.add(key)
         rest = ". This worker lists no further such runs" if len(listed) == _LISTED_MAX else ""
-        host.warn(kind, f"in the run '{run}', {loss.text}{rest}")
+        host.warn(kind, f"in the run '{run}', {loss.text}{rest}", "unread_signal")

@@ -6,7 +6,6 @@ from operator import attrgetter
 
 from ..._source_lines import line_of_function, with_line
 from ..data.history import Entry
-from ..data.plain_data import captured_names
 from ..replay.execution import Execution
 
 # Up to this many entries, a history is checked at every event.
@@ -19,17 +18,17 @@ class Replica(Execution):
     """Replays the history of another execution, which has already reported what differs from earlier code."""
 
     def __init__(self, original: Execution, length: int | None = None) -> None:
-        workflow, history = original.workflow, original.history[:length]
         super().__init__(
-            workflow, original.name, history, original.body_max, original.environment, original.hang_policy
+            original.workflow,
+            original.name,
+            original.history[:length],
+            original.body_max,
+            original.environment,
+            original.hang_policy,
+            original.digests.release,
         )
         self.task_at = original.task_at
-        self.strictness.warn = lambda _: None
-
-    def compare_digests(self, start: Entry, recorded: Entry) -> None:
-        # The attempt compares captured variables, and can name the one that differs.
-        if not _has_captures(start):
-            super().compare_digests(start, recorded)
+        self.digests.own_step = 0
 
 
 class _ComparingReplay(Replica):
@@ -40,21 +39,17 @@ class _ComparingReplay(Replica):
         self._first = first
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
-        if self.cursor.matched < self._first:
+        if self.cursor.matched < self._first or start.is_loose:
             super().compare_digests(start, recorded)
 
     def start(self, start: Entry) -> Entry | None:
         recorded = super().start(start)
         is_compared = self.cursor.matched > self._first and start.kind != "run"
         if recorded and is_compared:
-            is_same_data = recorded.digest == start.digest or _has_captures(start)
+            is_same_data = recorded.digest == start.digest or start.is_loose
             if not is_same_data or _arguments_of(recorded) != _arguments_of(start):
                 self.stop_here(f"{start.step_in_words()} has other arguments")
         return recorded
-
-
-def _has_captures(start: Entry) -> bool:
-    return start.has_function and captured_names(start.digest) != 0
 
 
 def length_for_step(history: list[Entry], step: int) -> int:
@@ -78,7 +73,7 @@ async def find_nondeterminism(original: Execution, first: int) -> str | None:
     length = len(original.history)
     # A longer history is checked 16 times while it doubles, and at its end, so that the total cost stays linear.
     shift = length.bit_length() - 5
-    if length > _SHORT_HISTORY and not original.ending and (first - 1) >> shift == length >> shift:
+    if length > _SHORT_HISTORY and not original.outcome and (first - 1) >> shift == length >> shift:
         return None
     with _ComparingReplay(original, first) as replay:
         await replay.replay()

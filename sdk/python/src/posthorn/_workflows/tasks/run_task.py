@@ -3,31 +3,34 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
-from typing import TYPE_CHECKING, Any
+from typing import Any, TypeVar
 
 from ..._source_lines import describe_error
 from ..._wire.items import Bodies, Item, without_none
 from ..._worker.task import Task
 from ...errors import TooLargeError
 from ..data.history import Entry, entry_in, read_history
-from ..replay.execution import Ending, Execution
+from ..function_kind import WorkflowKind
+from ..replay.execution import Execution
+from ..replay.run_state import Ending
 from .cache import ExecutionCache
 from .lost_signals import LostSignals
 from .replay_check import find_nondeterminism
 
-if TYPE_CHECKING:
-    from ..workflow import Workflow
+E = TypeVar("E", bound=Execution)
 
 
-def new_execution(workflow: Workflow[..., Any], task: Task, history: list[Entry]) -> Execution:
-    host = task.host
-    execution = Execution(workflow, task.item["actor"], history, task.body_max, host.environment, host.hang_policy)
+def new_execution(cls: type[E], workflow: WorkflowKind[..., Any], task: Task, history: list[Entry]) -> E:
+    item, host = task.item, task.host
+    execution = cls(workflow, item["actor"], history, task.body_max, host.environment, host.hang_policy, host.release)
+    execution.digests.own_step = item.get("step")
+    execution.digests.event_step = item.get("event", {}).get("step")
     execution.task_at = task.item["now"]
     execution.traceparent = task.item.get("traceparent")
     return execution
 
 
-async def advance_run(workflow: Workflow[..., Any], task: Task) -> None:
+async def advance_run(workflow: WorkflowKind[..., Any], task: Task) -> None:
     item, cache = task.item, task.host.shared(ExecutionCache)
     with ExitStack() as held:
         if "history" in item:
@@ -69,9 +72,13 @@ def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
 
 
 async def _replay(
-    workflow: Workflow[..., Any], task: Task, history: list[Entry], held: ExitStack, earlier: Execution | None = None
+    workflow: WorkflowKind[..., Any],
+    task: Task,
+    history: list[Entry],
+    held: ExitStack,
+    earlier: Execution | None = None,
 ) -> Execution:
-    execution = held.enter_context(new_execution(workflow, task, [*history]))
+    execution = held.enter_context(new_execution(Execution, workflow, task, [*history]))
     if earlier:
         execution.follow(earlier)
     execution.may_log = not task.item.get("probe") and "event" not in task.item
@@ -94,7 +101,7 @@ async def _run_code(task: Task, execution: Execution, known: int) -> int | None:
             # After a `miss`, the node would ask for the same replay again.
             execution.cursor.matched = known
             return known + 1
-        if len(execution.history) > known or execution.has_code_ended:
+        if len(execution.history) > known or (execution.has_code_ended and execution.outcome):
             return None
         execution.may_log = not item.get("probe")
         _deliver(execution, entry_in(item, item["event"]))
@@ -104,10 +111,10 @@ async def _run_code(task: Task, execution: Execution, known: int) -> int | None:
 
 
 def _deliver(execution: Execution, event: Entry) -> None:
-    if execution.ending is None and execution.cursor.is_awaited(event):
+    if execution.outcome is None and execution.cursor.is_awaited(event):
         execution.deliver(event)
-    else:
-        execution.stop(f"its code does not wait for {event.in_words()}")
+    elif not execution.stop_reason:
+        execution.ending = Ending("stopped", reason=f"its code does not wait for {event.in_words()}")
 
 
 def _discard_new_entries(execution: Execution, known: int, reason: str) -> None:
@@ -131,7 +138,7 @@ def _report(task: Task, execution: Execution, known: int, step_end: Entry | None
 
 
 def _result_of(execution: Execution, known: int, since: int | None, step_end: Entry | None) -> Item:
-    ending, matched, bodies = execution.ending, execution.cursor.matched, Bodies(execution.body_max)
+    ending, matched, bodies = execution.outcome, execution.cursor.matched, Bodies(execution.body_max)
     is_continued = ending and ending.verdict == "continued"
     return {
         "verdict": ending.verdict if ending else "waiting",
@@ -140,7 +147,7 @@ def _result_of(execution: Execution, known: int, since: int | None, step_end: En
         "notes": None if is_continued else execution.notes.for_result(bodies) or None,
         "since": since,
         "body": bodies.add(ending.body if ending else None, "the result"),
-        "unread": [{"step": one.start.step} for one in execution.unawaited.unread_signals()] or None,
+        "unread": [{"step": one.start.step} for one in execution.unawaited.unread_signals() if is_continued] or None,
         "progress": bodies.add(execution.progress, "the progress"),
         "attributes": execution.attributes or None,
         "matched": matched if matched < known else None,
@@ -152,14 +159,14 @@ def _result_of(execution: Execution, known: int, since: int | None, step_end: En
 
 
 def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
-    while execution.unawaited.bugs:
-        task.log("a task that the workflow does not await yet has raised an exception", execution.unawaited.bugs.pop(0))
+    if execution.outcome and execution.outcome.verdict in ("done", "continued"):
+        execution.notes.losses += execution.unawaited.losses()
     for loss in execution.notes.losses:
         task.host.shared(LostSignals).add(task.host, execution.workflow.name, execution.name, loss)
     execution.notes.losses.clear()
     if execution.stop_reason:
         task.log(f"the run has stopped: {execution.stop_reason}")
-    if execution.ending:
+    if execution.outcome:
         cache.drop(execution.name)
         cache.drop_shared(execution.name)
         # An execution may have reference cycles, so its values would stay until the next full garbage collection.

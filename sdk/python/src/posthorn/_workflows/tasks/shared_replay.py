@@ -2,47 +2,54 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any
+from enum import Enum
+from functools import partial
+from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
+from typing import Any
 
 from ..._worker.task import Task
-from ..attempts.attempt import Call
 from ..data.history import Entry, read_history
-from ..data.program_objects import ProgramObjects
+from ..function_kind import WorkflowKind
+from ..functions.call import Call
+from ..functions.captures import values_of
+from ..functions.fingerprint import Fingerprint, Parts, attributes_of, fingerprint, plain_parts_of
 from ..replay.execution import Execution
+from ..steps.steps import Steps
 from .cache import ExecutionCache
-from .frozen_calls import FrozenCall
 from .replay_check import length_for_step
+from .run_task import new_execution
 
-if TYPE_CHECKING:
-    from ..workflow import Workflow
+# A function may read only `id` and `name` of `w`.
+_LEAVES = (type, ModuleType, Enum, Steps)
+_IMMUTABLE_TYPE = 1 << 8
 
 
 class SharedReplay(Execution):
-    def __init__(self, workflow: Workflow[..., Any], task: Task, history: list[Entry]) -> None:
-        item, host = task.item, task.host
-        super().__init__(workflow, item["actor"], history, task.body_max, host.environment, host.hang_policy)
-        self.task_at = item["now"]
-        self.last_recorded_step = max(entry.step for entry in history)
-        self._given_count = len(history)
-        self._serves_compensations = any(one.step == item["step"] and one.kind == "on_failure" for one in history)
-        self._last_frozen_step = 0
-        # Each compensation is here as it was when the code first waited after its registration.
-        self._frozen: dict[int, FrozenCall] = {}
-        self._alive: dict[int, object] = {}
-        self._programs: dict[int, ProgramObjects] = {}
+    """Serves a compensation if nothing that it reaches has changed since the code first waited after it."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.last_recorded_step = max(entry.step for entry in self.history)
+        self.reached: dict[int, object] = {}
+        """The objects that the compensations reach."""
+        self.skipped: Container[int] | None = None
+        """The changes of these objects do not count. It is `None` if the replay serves no compensations."""
+        self._given_count = len(self.history)
+        self._last_seen_step = 0
+        self._fingerprints: dict[int, Fingerprint] = {}
 
     def call_for(self, step: int) -> Call | None:
         """Returns `None` if the function needs a replay that ends at its step."""
         call = self.functions.get(step)
-        if call is None or step > self.last_recorded_step or self.stop_reason or self.misuse:
+        is_valid = step <= self.last_recorded_step and step not in self.digests.changed_functions
+        if call is None or not is_valid or self.stop_reason or self.misuse:
             return None
         if step in self.cursor.open:
-            return None if call.captures and call.captures.have_changed(self) else call
-        frozen = self._frozen.get(step)
-        return frozen.call if frozen and frozen.is_intact() else None
+            return None if call.captures and call.captures.may_have_changed(self.event_count) else call
+        first = self._fingerprints.get(step)
+        return call if first and first.is_complete and first == self._fingerprint_of(call) else None
 
     def history_for(self, step: int) -> list[Entry]:
         given = self.history[: self._given_count]
@@ -50,24 +57,39 @@ class SharedReplay(Execution):
 
     def _run(self, first: Callable[[], object]) -> None:
         super()._run(first)
-        while self._serves_compensations and self._last_frozen_step < self.cursor.step_count:
-            step = self._last_frozen_step = self._last_frozen_step + 1
+        while self.skipped is not None and self._last_seen_step < self.cursor.step_count:
+            step = self._last_seen_step = self._last_seen_step + 1
             if (call := self.functions.get(step)) and step not in self.cursor.open:
-                # With more parts, a replay is cheaper.
-                parts_max = 1000 + 20 * self._given_count
-                self._frozen[step] = FrozenCall(call, self._program_of(call), self._alive, parts_max)
+                self._fingerprints[step] = self._fingerprint_of(call)
 
-    def _program_of(self, call: Call) -> ProgramObjects:
-        names = getattr(call.function, "__globals__", None) or {}
-        if id(names) not in self._programs:
-            workflow = self.workflow
-            module = getattr(sys.modules.get(workflow.module), "__dict__", {})
-            variables = [*names.values(), *module.values(), *workflow.outer_cells(), *workflow.outer_values()]
-            self._programs[id(names)] = ProgramObjects(lambda: variables)
-        return self._programs[id(names)]
+    def _fingerprint_of(self, call: Call) -> Fingerprint:
+        roots = [call.bound_function, *call.arguments.args, *call.arguments.kwargs.values()]
+        # With more parts, a replay is cheaper.
+        return fingerprint(roots, _parts_of, 1000 + 20 * self._given_count, self.skipped or (), self.reached)
 
 
-async def shared_replay_for(workflow: Workflow[..., Any], task: Task) -> SharedReplay | None:
+def _parts_of(value: Any) -> Parts | None:
+    cls = type(value)
+    if issubclass(cls, _LEAVES) or (cls is FunctionType and "<locals>" not in value.__code__.co_qualname):
+        return ()
+    if cls is FunctionType:
+        return value.__closure__ or (), (value.__defaults__, value.__kwdefaults__, value.__dict__)
+    if cls is CellType:
+        return (values_of({"": value}).values(),)
+    if cls in (MethodType, BuiltinFunctionType):
+        return ((value.__self__, getattr(value, "__func__", None)),)
+    if cls is partial:
+        return ((value.func, value.args, value.keywords),)
+    if str(cls.__module__).partition(".")[0] in ("posthorn", "asyncio"):
+        return None
+    # This class is the first one that is not written in Python.
+    if next(base for base in cls.__mro__ if base.__flags__ & _IMMUTABLE_TYPE) is object:
+        return attributes_of(value)
+    items = plain_parts_of(value)
+    return None if items is None else [*items, *attributes_of(value)]
+
+
+async def shared_replay_for(workflow: WorkflowKind[..., Any], task: Task) -> SharedReplay | None:
     """Finds the replay for a task that has a `historyId`, waits for it, or runs it. The caller must release it.
 
     Returns `None` after an abort.
@@ -84,18 +106,30 @@ async def shared_replay_for(workflow: Workflow[..., Any], task: Task) -> SharedR
     return None
 
 
-async def _replay(workflow: Workflow[..., Any], task: Task, cache: ExecutionCache) -> SharedReplay:
+async def _replay(workflow: WorkflowKind[..., Any], task: Task, cache: ExecutionCache) -> SharedReplay:
     ended: Future[None] = Future()
     # A waiting task that is cancelled cannot cancel a running future.
     ended.set_running_or_notify_cancel()
     cache.shared_replays[task.item["actor"]] = ended
     try:
-        with SharedReplay(workflow, task, await read_history(task, shared=True)) as shared:
-            # Other tasks wait for the replay, so an abort of this one does not end it.
-            await shared.replay(lambda: not cache.is_enabled)
+        history, skipped = await read_history(task, shared=True), None
+        if any(one.step == task.item["step"] and one.kind == "on_failure" for one in history):
+            # An object that two replays have in common is the program's, such as a client. Steps may change it.
+            with new_execution(SharedReplay, workflow, task, [*history]) as twin:
+                twin.skipped = skipped = twin.reached
+                await _replay_for_all(twin, cache)
+        with new_execution(SharedReplay, workflow, task, history) as shared:
+            shared.skipped = skipped
+            await _replay_for_all(shared, cache)
             cache.keep_shared(shared, task.item["historyId"])
             shared.hold()
             return shared
     finally:
         del cache.shared_replays[task.item["actor"]]
         ended.set_result(None)
+
+
+async def _replay_for_all(execution: SharedReplay, cache: ExecutionCache) -> None:
+    """Other tasks wait for the replay, so neither the step nor an abort of this one may end it."""
+    execution.digests.own_step = 0
+    await execution.replay(lambda: not cache.is_enabled)

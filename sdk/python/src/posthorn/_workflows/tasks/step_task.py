@@ -2,28 +2,26 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..._source_lines import line_of_function, with_line
 from ..._wire.items import Item, body_at
 from ..._worker.task import Task
 from ..attempts.attempt import result_of_attempt, run_attempt
 from ..data.history import Entry, read_history
-from ..replay.closures import Closure
+from ..function_kind import WorkflowKind
 from ..replay.execution import Execution
 from .cache import ExecutionCache
+from .closures import Closure
 from .replay_check import Replica, length_for_step, may_replay_for_step
 from .run_task import advance_after_step, new_execution
 from .shared_replay import shared_replay_for
-
-if TYPE_CHECKING:
-    from ..workflow import Workflow
 
 # After a longer function, this clock may have drifted from the node's.
 _ADVANCE_MILLISECONDS_MAX = 1000
 
 
-async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
+async def attempt_step(workflow: WorkflowKind[..., Any], task: Task) -> None:
     # The attempt holds its execution, whose `finally` blocks could otherwise change the function's variables.
     step, cache = task.item["step"], task.host.shared(ExecutionCache)
     cached = cache.find(task.item["actor"], task.item.get("previous"))
@@ -31,7 +29,7 @@ async def attempt_step(workflow: Workflow[..., Any], task: Task) -> None:
     if cached and call and task.host.settings.check_replay and may_replay_for_step(cached):
         with cached:
             await _attempt_in_replica(task, cached, step)
-    elif cached and call and not (call.captures and call.captures.have_changed(cached)):
+    elif cached and call and not (call.captures and call.captures.may_have_changed(cached.event_count)):
         with cached:
             await _attempt_and_advance(task, cached, step)
     elif "historyId" in task.item and cache.is_enabled and not task.host.settings.check_replay:
@@ -59,7 +57,7 @@ async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> N
         task.result(result)
 
 
-async def _attempt_in_shared_replay(workflow: Workflow[..., Any], task: Task, step: int) -> None:
+async def _attempt_in_shared_replay(workflow: WorkflowKind[..., Any], task: Task, step: int) -> None:
     if shared := await shared_replay_for(workflow, task):
         try:
             if call := shared.call_for(step):
@@ -70,8 +68,8 @@ async def _attempt_in_shared_replay(workflow: Workflow[..., Any], task: Task, st
             shared.release()
 
 
-async def _attempt_after_replay(workflow: Workflow[..., Any], task: Task, step: int, history: list[Entry]) -> None:
-    with new_execution(workflow, task, history) as execution:
+async def _attempt_after_replay(workflow: WorkflowKind[..., Any], task: Task, step: int, history: list[Entry]) -> None:
+    with new_execution(Execution, workflow, task, history) as execution:
         is_recorded = any(entry.step == step for entry in execution.history)
         await execution.replay(lambda: task.is_aborted)
         if task.is_aborted:
@@ -96,7 +94,7 @@ async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
             _stop(task, replica, step)
             return
         call, has_gone_on = replica.functions[step], cached.event_count > replica.event_count
-        closure = Closure(call, twin, replica)
+        closure = Closure(call, twin)
         line = getattr(replica.cursor.open.get(step), "line", None) or line_of_function(call.function)
         if closure.unequal and (step in cached.cursor.open or not has_gone_on):
             text = f"a step reads {closure.unequal}, which " + (
@@ -104,23 +102,18 @@ async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
                 if has_gone_on
                 else "has another value in a replay: take times and random values from `w`"
             )
-            if refusal := _refusal(task, cached, text, line):
-                task.result(refusal)
-                return
+            task.result(_refusal(task, text, line))
+            return
         result = await result_of_attempt(task, call, f"step {step}")
         if result and (changed := closure.changed()):
             text = f"a step changes {changed}, which belongs to the workflow, and a replay does not repeat that"
-            if refusal := _refusal(task, cached, f"{text}: return the new value from the step", line):
-                result = {**refusal, "started": True}
+            result = {**_refusal(task, f"{text}: return the new value from the step", line), "started": True}
         if result:
             task.result(result)
 
 
-def _refusal(task: Task, execution: Execution, text: str, line: str | None) -> Item | None:
+def _refusal(task: Task, text: str, line: str | None) -> Item:
     text = with_line(text, line)
-    if not execution.is_strict:
-        execution.strictness.warn(text)
-        return None
     task.log(f"the run has stopped: {text}")
     return {"verdict": "stopped", "reason": text}
 

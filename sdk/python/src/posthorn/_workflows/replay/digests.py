@@ -1,0 +1,90 @@
+"""Decides whether a step with other data than its history has recorded stops the run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..data.history import Entry
+from ..data.plain_data import captured_names
+
+
+class Digests:
+    """Implements the rules for digests in docs/internals/worker-protocol.md. Its methods return the reason to stop."""
+
+    def __init__(self, history: list[Entry], release: int) -> None:
+        self.release = release
+        """The hash of the code's release. It is 0 in the check before a deploy."""
+        self.event_step: int | None = None
+        """The step that the task's event ends."""
+        self.own_step: int | None = None
+        """A `step` task has only a part of the history, so it judges only this function."""
+        self.changed_functions: set[int] = set()
+        """The functions that may still run, and would get other arguments."""
+        self.changed_names: dict[str, None] = {}
+        """The steps that another release has recorded with other data."""
+        self._history = history
+        self._ended: set[int | None] | None = None
+        # These hold only the steps that differ.
+        self._recorded: set[object] = set()
+        self._given: set[object] = set()
+
+    def compare(self, start: Entry, recorded: Entry) -> str | None:
+        if start.digest == recorded.digest or not (start.digest and recorded.digest):
+            return None
+        if start.revision != recorded.revision:
+            return None
+        # A function may come to capture other variables. In a loose digest, these bits cover all data that is fixed.
+        has_same_names = not start.has_function or captured_names(start.digest) == captured_names(recorded.digest)
+        if recorded.release == self.release and not (start.is_loose and has_same_names):
+            return _reason(start, "Sort sets, and take times and random values from `w`. If the change is on purpose")
+        old, new = _key(start, recorded.digest), _key(start, start.digest)
+        self._recorded.add(old)
+        self._given.add(new)
+        if old in self._given or new in self._recorded:
+            return _swapped(start)
+        if recorded.release and has_same_names and not start.is_loose and self._may_run(recorded):
+            if recorded.digest in (start.earlier_digests or tuple)():
+                return None
+            self.changed_functions.add(recorded.step)
+            if self.own_step in (None, recorded.step):
+                return _reason(start, "The function may still run, and would get that data. If that is on purpose")
+        if recorded.release or has_same_names:
+            self.changed_names[start.revised_name] = None
+        return None
+
+    def check_new(self, start: Entry) -> str | None:
+        return _swapped(start) if self._recorded and _key(start, start.digest) in self._recorded else None
+
+    def _may_run(self, start: Entry) -> bool:
+        if start.kind != "function":
+            return start.has_function
+        if self._ended is None:
+            self._ended = {self.event_step, *_ended_steps(self._history)}
+        return start.step not in self._ended
+
+
+def _ended_steps(history: list[Entry]) -> Iterator[int]:
+    """A cancellation ends all steps before it, without an entry for each."""
+    on_cancel, count = None, 0
+    for entry in history:
+        if entry.e == "started":
+            count = entry.step
+            on_cancel = count if entry.kind == "on_cancel" else on_cancel
+        else:
+            yield from range(count + 1) if entry.step == on_cancel else (entry.step,)
+
+
+def _key(start: Entry, digest: int | None) -> object:
+    return start.kind, start.name, start.type, digest
+
+
+def _swapped(start: Entry) -> str:
+    return _reason(start, "These steps have swapped places, so one would run twice. To change their order")
+
+
+def _reason(start: Entry, cause: str) -> str:
+    name = start.revised_name
+    return (
+        f"its code gives '{name}' other data than its history has recorded. {cause}, guard it with `w.version`, "
+        f"or give the workflow the option revisions={{{name!r}: {(start.revision or 0) + 1}}}"
+    )
