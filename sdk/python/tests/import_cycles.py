@@ -1,11 +1,11 @@
-"""Finds the modules of a package that import each other. Imports for type checkers alone do not count."""
+"""Finds the modules of a package that import each other."""
 
 import ast
 from pathlib import Path
 
 
 def imports_of(package):
-    """Maps each module to those of the package that it imports, at its top or inside a function."""
+    """Maps each module to those of the package that it imports, also inside a function or for type checkers."""
     files = {_name_of(file, package): file for file in sorted(Path(package).rglob("*.py"))}
     return {name: set(_imported(name, file, files)) - {name} for name, file in files.items()}
 
@@ -24,7 +24,7 @@ def _name_of(file, package):
 
 def _imported(name, file, modules):
     folder = name.split(".") if modules[name].name == "__init__.py" else name.split(".")[:-1]
-    for node in _executed(ast.parse(file.read_text())):
+    for node in ast.walk(ast.parse(file.read_text())):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if alias.name in modules)
         elif isinstance(node, ast.ImportFrom):
@@ -32,13 +32,6 @@ def _imported(name, file, modules):
             source = ".".join([*base, *filter(None, [node.module])])
             found = (f"{source}.{one.name}" if f"{source}.{one.name}" in modules else source for one in node.names)
             yield from filter(modules.__contains__, found)
-
-
-def _executed(node):
-    yield node
-    is_for_types = isinstance(node, ast.If) and ast.unparse(node.test) in ("TYPE_CHECKING", "typing.TYPE_CHECKING")
-    for child in node.orelse if is_for_types else ast.iter_child_nodes(node):
-        yield from _executed(child)
 
 
 def _reached_from(start, imports):

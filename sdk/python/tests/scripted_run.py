@@ -86,6 +86,11 @@ class ScriptedRun:
     def welcome(self, **fields):
         self._transport.welcome(**fields)
 
+    def use_release(self, number):
+        """Sets the hash of the release."""
+        self._worker.service.release_hash = number
+        self.welcome()
+
     def drop(self, grant):
         self._transport.push({"t": "abort", "grant": grant, "run": "flow/1"})
 
@@ -113,6 +118,8 @@ class ScriptedRun:
                 for entry in self.history
             ]
         self.history += result["entries"]
+        if result["verdict"] == "stopped" and "matched" not in result:
+            self.history[-1] = {**self.history[-1], "unfinished": True}
         self.previous = result["grant"]
         return result
 
@@ -144,6 +151,14 @@ def words(result):
         f"{one['kind']} {one.get('within', one.get('name'))}" if "kind" in one else f"{one['end']} {one['step']}"
         for one in result["entries"]
     ]
+
+
+def as_of_0_5(history):
+    """Removes what that version has not recorded."""
+    begun, *others = history
+    note = {name: one for name, one in begun["note"].items() if name != "keepsFields"}
+    rest = ({name: one for name, one in entry.items() if name not in ("release", "unfinished")} for entry in others)
+    return [{**begun, "note": note}, *rest]
 
 
 def line_of(file, mark):

@@ -20,7 +20,7 @@ def test_a_condition_has_steps_only_for_a_new_handler_and_for_its_timeout(script
         await w.condition(lambda: votes)
         return [await w.condition(lambda: len(votes) > 1, timeout=5), votes]
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     assert words(run.start()) == ["signal vote", "sleep 0"]
     assert words(run.end(2)) == []
     assert words(run.end(1, body=7)) == ["signal vote", "sleep 5000"]
@@ -41,7 +41,7 @@ def test_one_token_releases_one_waiter_and_the_oldest_first(scripted_run):
         w.on_signal(vote, tokens.append)
         await asyncio.gather(wait("a"), wait("b"))
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     run.end(2)
     assert run.end(1, body=1)["progress"] == [["a", 1]]
@@ -63,7 +63,7 @@ def test_the_code_of_one_condition_releases_an_older_one(scripted_run):
         w.on_signal(nudge, lambda: seen.append("nudge"))
         return (await asyncio.gather(first(), second()))[0]
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     run.end(2)
     assert run.end(1)["body"] == ["nudge", "second"]
@@ -88,7 +88,7 @@ def test_an_exception_of_the_predicate_is_raised_at_the_await(scripted_run):
         except ZeroDivisionError:
             return "caught"
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     run.end(2)
     result = run.end(1, body=0)
@@ -101,7 +101,7 @@ def test_a_cancelled_condition_withdraws_its_timeout(scripted_run):
         await asyncio.wait([waiting, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
         waiting.cancel()
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     assert words(run.end(1)) == ["withdrawn 2"]
 
@@ -118,7 +118,7 @@ def test_a_handler_may_remove_itself_fail_the_run_or_continue_as_new(scripted_ru
 
     results = []
     for value in range(3):
-        run = scripted_run(code, strict=True)
+        run = scripted_run(code)
         run.start()
         result = run.end(1, body=value)
         results.append((result["verdict"], result.get("reason"), words(result)))
@@ -169,10 +169,6 @@ async def async_predicate(w):
     await w.condition(lambda: asyncio.sleep(0))
 
 
-async def forgotten_await(w):
-    w.condition(bool, timeout=1)
-
-
 async def condition_as_a_truth_value(w):
     if w.condition(bool, timeout=1):
         return "approved"
@@ -200,21 +196,16 @@ async def endless_condition(w):
         (withdrawn_wait_beside_a_handler, "the signal 'vote', which has a handler"),
         (predicate_with_a_step, "the predicate of `w.condition` uses `w`"),
         (async_predicate, "the predicate of `w.condition` cannot wait"),
-        (forgotten_await, "drops the result of `w.condition`"),
         (condition_as_a_truth_value, "as a truth value"),
         (signal_as_a_truth_value, "as a truth value"),
         (endless_condition, "a condition that nothing can change"),
     ],
 )
 def test_a_mistake_stops_the_run(scripted_run, code, reason):
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     if (result := run.start())["verdict"] == "waiting":
         result = run.end(1, body=1)
     assert result["verdict"] == "stopped" and reason in result["reason"] and __file__ in result["reason"]
-
-
-def test_a_wait_as_a_truth_value_does_not_stop_a_run_that_is_not_strict(scripted_run):
-    assert scripted_run(signal_as_a_truth_value, strict=False).start()["body"] == "approved"
 
 
 def test_one_free_seat_goes_to_one_of_the_tasks_that_race_a_condition(scripted_run):
@@ -261,7 +252,7 @@ def test_conditions_work_in_update_handlers_and_in_clean_up_code(posthorn_node):
             await w.condition(lambda: 0 in tokens)
             tokens.append("the abandoned code has resumed")
 
-    node = posthorn_node([pool], strict=True)
+    node = posthorn_node([pool])
     run = node.start(pool, "1")
     lent = node.submit(run.update, borrow)
     node.advance(1)

@@ -40,16 +40,11 @@ async def exception(w: WorkflowContext) -> None:
 
 
 @pytest.mark.parametrize("code", [step, send, exception])
-def test_work_after_the_call_stops_a_strict_run_and_warns_in_any_other(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
-) -> None:
-    assert scripted_run(code, strict=False).start()["verdict"] == "continued"
-    (warning,) = (record.message for record in caplog.records if record.levelname == "WARNING")
-    assert "after `w.continue_as_new`" in warning
-    assert warning.endswith(line(code.__name__))
-    assert "secret" not in warning
-    result = scripted_run(code, strict=True).start()
-    assert (result["verdict"], f"flow: {result['reason']}") == ("stopped", warning)
+def test_work_after_the_call_stops_the_run(scripted_run: Any, code: Any) -> None:
+    run = scripted_run(code)
+    for result in (run.start(), run.start()):
+        assert result["verdict"] == "stopped" and "after `w.continue_as_new`" in result["reason"]
+        assert result["reason"].endswith(line(code.__name__))
 
 
 def test_the_call_may_leave_a_task_group_and_a_timeout(scripted_run: Any) -> None:
@@ -57,7 +52,7 @@ def test_the_call_may_leave_a_task_group_and_a_timeout(scripted_run: Any) -> Non
         async with asyncio.timeout(5), asyncio.TaskGroup():
             w.continue_as_new()
 
-    assert scripted_run(code, strict=True).start()["verdict"] == "continued"
+    assert scripted_run(code).start()["verdict"] == "continued"
 
 
 @pytest.mark.parametrize(("reads_loser", "unread"), [(False, [{"step": 2}]), (True, None)])
@@ -73,7 +68,7 @@ def test_the_signal_of_a_loser_goes_to_the_new_history_unless_it_is_read(
             await second
         w.continue_as_new()
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     result = [run.end(number, since=1000) for number in (1, 2, 3)][-1]
     assert (result["verdict"], result.get("unread")) == ("continued", unread)

@@ -71,11 +71,11 @@ async def detached(w):
 
 @pytest.mark.parametrize(("code", "field", "value"), [(delayed, "delay", 5000), (detached, "detached", True)])
 def test_a_run_records_the_option_and_replays_a_history_without_it(scripted_run, code, field, value):
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     result = run.start()
     assert (result["verdict"], [entry.get(field) for entry in result["entries"][:2]]) == ("done", [value, None])
     without_option = [{name: one for name, one in entry.items() if name != field} for entry in run.history]
-    assert scripted_run(code, strict=True).start(without_option)["verdict"] == "done"
+    assert scripted_run(code).start(without_option)["verdict"] == "done"
 
 
 def test_the_failure_of_a_detached_child_need_not_be_read(scripted_run):
@@ -83,7 +83,7 @@ def test_the_failure_of_a_detached_child_need_not_be_read(scripted_run):
         w.with_options(detached=True).child(nap, "1")
         await w.sleep(1)
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     run.end(1, end="failed", reason="no")
     assert run.end(2)["verdict"] == "done"

@@ -1,5 +1,6 @@
 """The data of steps: its copies, its digests, and the variables that a step shares with its workflow."""
 
+import asyncio
 import copy
 import itertools
 import threading
@@ -20,7 +21,7 @@ import pytest
 import posthorn
 from posthorn._workflows.data.plain_data import Arguments, digest_of_message, digest_of_value
 from posthorn._workflows.tasks.replay_check import Replica
-from scripted_run import line_of, words
+from scripted_run import as_of_0_5, line_of, words
 
 line = partial(line_of, __file__)
 ask = posthorn.Update("quote", None, int)
@@ -77,6 +78,7 @@ def test_digests_never_change_because_histories_store_them() -> None:
     assert copied(*scalars, colour=Colour.RED).digest == 1012843809
     assert copied([1, (2,)], {"a": {3, 4}}, Order("lamp"), Pair("a", [])).digest == 1934377928
     assert Arguments.copied(None, [1], {}, {"name": "ann"}, ()).digest == 3764450572
+    assert Arguments.copied(None, [1], {}, {"rows": [1]}, ()).digest == 2622208690
     assert digest_of_message('{"b":[1,"ä"],"a":null}'.encode(), "key") == 3629726863
 
 
@@ -164,7 +166,7 @@ def test_each_attempt_gets_the_arguments_as_they_were_at_the_call(scripted_run: 
         await first
         await second
 
-    run = scripted_run(code, check_replay=check_replay, strict=True)
+    run = scripted_run(code, check_replay=check_replay)
     run.start()
     results = [run.one(do="step", step=step, previous=run.previous) for step in (1, 1, 3, 2, 2)]
     assert [one.get("body", one["verdict"]) for one in results] == ["ann", "ann", "bob", "done", "done"]
@@ -183,7 +185,7 @@ def test_connections_mocks_and_objects_of_the_program_are_passed_as_they_are(scr
         await w.step(use, [outer, global_calls], **others)  # type: ignore[arg-type]
 
     global_calls.clear()
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     run.one(do="step", step=1, previous=run.previous)
     assert run.end(1)["verdict"] == run.start()["verdict"] == "done"
@@ -211,7 +213,7 @@ STEPS: list[tuple[str, Any]] = [
 
 
 @pytest.mark.parametrize(("name", "step"), STEPS)
-def test_other_data_stops_a_strict_run_and_warns_in_any_other_unless_its_revision_differs(
+def test_other_data_stops_a_run_only_within_a_release_or_if_its_function_may_still_run(
     scripted_run: Any, caplog: pytest.LogCaptureFixture, name: str, step: Any
 ) -> None:
     def release(cents: int, **options: Any) -> Any:
@@ -223,18 +225,58 @@ def test_other_data_stops_a_strict_run_and_warns_in_any_other_unless_its_revisio
         return scripted_run(code, **options)
 
     history = release(100).history_after(*([1] if step is answer else []))
-    assert release(100, strict=True).start(history)["verdict"] == "waiting"
-    assert release(200, strict=True, revisions={name: 1}).start(history)["verdict"] == "waiting"
+    assert release(100).start(history)["verdict"] == "waiting"
+    assert release(200, revisions={name: 1}).start(history)["verdict"] == "waiting"
     without_digests = [{**entry, "digest": None} for entry in history]
-    assert release(200, strict=True).start(without_digests)["verdict"] == "waiting"
+    assert release(200).start(without_digests)["verdict"] == "waiting"
+    assert release(200).start(as_of_0_5(history))["verdict"] == "waiting"
     assert not caplog.messages
+    assert release(200, release="2").start(history)["verdict"] == ("stopped" if name == "charge" else "waiting")
+    stopped = release(200).start(history)
+    assert (stopped["verdict"], stopped["entries"]) == ("stopped", [])
+    assert f"revisions={{'{name}': 1}}\n    at {__file__}:" in stopped["reason"]
 
-    lenient = release(200, strict=False)
-    assert [lenient.start(history)["verdict"] for _ in range(2)] == ["waiting", "waiting"]
-    (warning,) = caplog.messages
-    stopped = release(200, strict=True).start(history)
-    assert (stopped["verdict"], stopped["entries"], warning) == ("stopped", [], f"flow: {stopped['reason']}")
-    assert f"revisions={{'{name}': 1}}\n    at {__file__}:" in warning
+
+def test_a_step_task_judges_only_its_own_function(scripted_run: Any) -> None:
+    def release(first: int, **options: Any) -> Any:
+        return scripted_run(lambda w: asyncio.gather(w.step(charge, first), w.step(charge, 2)), **options)
+
+    history, run = release(1).history_after(), release(3, release="2")
+    assert [run.one(do="step", step=step, history=history)["verdict"] for step in (1, 2)] == ["stopped", "done"]
+    shared = release(3, release="2", check_replay=False)
+    task = {"do": "step", "history": [], "more": True, "historyId": "1"}
+    results = [shared.one(lambda _: {"history": history}, step=step, **task) for step in (2, 1)]
+    assert [one["verdict"] for one in results] == ["done", "stopped"]
+
+
+def test_a_cancellation_ends_a_function_whose_arguments_have_changed(scripted_run: Any) -> None:
+    def release(cents: int, **options: Any) -> Any:
+        return scripted_run(lambda w: w.on_cancel(lambda _: None) and w.step(charge, cents), **options)
+
+    history = [*release(1).history_after(), {"e": "ended", "step": 1, "at": 1000, "end": "done"}]
+    assert release(2, release="2").start(history)["verdict"] == "done"
+
+
+def test_the_deploy_check_lists_changed_data_as_a_warning(posthorn_node: Any) -> None:
+    def release(text: str) -> Any:
+        @posthorn.workflow("flow")
+        async def flow(w: posthorn.WorkflowContext) -> None:
+            await w.step(charge, text)
+            await w.sleep(100)
+
+        return flow
+
+    node = posthorn_node([release("Helo")])
+    run = node.start("flow", "1")
+    report = posthorn.check_runs([release("Hello")], node)
+    assert report.passed and "flow/1 has a warning: its code gives 'charge' other data" in str(report)
+    node.deploy([release("Hello")])
+    run.result()
+
+
+def new_id() -> uuid.UUID:
+    """The check at the start does not look into this function."""
+    return uuid.uuid4()
 
 
 def invoice(cents: int, note: str | None = None, *, copies: int = 1) -> None:
@@ -243,7 +285,7 @@ def invoice(cents: int, note: str | None = None, *, copies: int = 1) -> None:
 
 def test_arguments_may_be_named_and_a_function_may_gain_parameters(scripted_run: Any) -> None:
     def verdict(*args: Any, **kwargs: Any) -> Any:
-        return scripted_run(lambda w: w.step(invoice, *args, **kwargs), strict=True).start(history)["verdict"]
+        return scripted_run(lambda w: w.step(invoice, *args, **kwargs), release="2").start(history)["verdict"]
 
     history = scripted_run(lambda w: w.step(invoice, 5)).history_after()
     assert {verdict(cents=5), verdict(5, None), verdict(copies=1, cents=5)} == {"waiting"}
@@ -252,19 +294,12 @@ def test_arguments_may_be_named_and_a_function_may_gain_parameters(scripted_run:
     assert verdict(note="a", cents=5) == "waiting"
 
 
-@pytest.mark.parametrize(
-    "step",
-    [
-        lambda w, value: w.step(charge, [value]),
-        lambda w, value: w.call("till/1", "ring", {"lines": [value]}),
-        lambda w, value: w.publish("amq.topic", "paid", value) or w.sleep(1),
-    ],
-)
-def test_a_record_may_gain_fields_at_their_defaults_and_change_its_defaults(scripted_run: Any, step: Any) -> None:
+def test_a_record_may_gain_fields_at_their_defaults_and_change_its_defaults(scripted_run: Any) -> None:
     def release(*fields: Any, **values: object) -> Any:
         value = make_dataclass("Line", fields)(**values)
-        return scripted_run(lambda w: step(w, value), strict=True)
+        return scripted_run(lambda w: w.step(charge, [value]), release=str(next(releases)))
 
+    releases = itertools.count()
     cents, currency, tags = ("cents", int, 0), ("currency", str, "EUR"), ("tags", list, field(default_factory=list))
     history = release(cents).history_after()
     renamed = ("amount", Annotated[int, posthorn.JsonName("cents")], 0)
@@ -291,7 +326,7 @@ def test_a_model_that_a_run_passes_on_may_change_its_defaults(posthorn_node: Any
 
         return [flow, book]
 
-    node = posthorn_node(release(5), strict=True)
+    node = posthorn_node(release(5))
     run = node.start("flow", "1", {"quote": {}})
     node.deploy(release(9))
     node.advance(100)
@@ -300,7 +335,7 @@ def test_a_model_that_a_run_passes_on_may_change_its_defaults(posthorn_node: Any
 
 def test_a_step_whose_data_differs_does_not_run_after_a_replay(scripted_run: Any) -> None:
     history = scripted_run(lambda w: w.step(charge, "ann")).history_after()
-    result = scripted_run(lambda w: w.step(charge, "bob"), strict=True).one(do="step", step=1, history=history)
+    result = scripted_run(lambda w: w.step(charge, "bob")).one(do="step", step=1, history=history)
     assert result["verdict"] == "stopped"
 
 
@@ -310,7 +345,7 @@ def test_the_words_of_a_refusal_may_change_but_it_may_not_become_a_reply(scripte
             request = await w.update(ask)
             request.refuse(reason) if reason else request.reply(1)
 
-        return scripted_run(code, strict=True)
+        return scripted_run(code)
 
     history = release("no").history_after(1)
     assert [release(reason).start(history)["verdict"] for reason in ("never", None)] == ["done", "stopped"]
@@ -330,9 +365,8 @@ def test_invalid_revisions_are_refused(revisions: Any) -> None:
         posthorn.workflow("revised", revisions=revisions)(answer)
 
 
-@pytest.mark.parametrize("strict", [True, False])
-def test_the_replay_check_finds_a_random_argument(scripted_run: Any, strict: bool) -> None:
-    result = scripted_run(lambda w: w.step(charge, uuid.uuid4()), strict=strict).start()  # random
+def test_the_replay_check_finds_a_random_argument(scripted_run: Any) -> None:
+    result = scripted_run(lambda w: w.step(charge, new_id())).start()  # random
     assert (result["verdict"], words(result)) == ("stopped", [])
     assert "not deterministic" in result["reason"]
     assert line("random") in result["reason"]
@@ -361,23 +395,23 @@ async def assigns(w: posthorn.WorkflowContext) -> int:
 
 
 async def reads(w: posthorn.WorkflowContext) -> int:
-    reference = uuid.uuid4()
+    reference = [new_id()]
     await w.with_options(name="tool").step(lambda: charge(reference))  # reads
     return 0
 
 
 @pytest.mark.parametrize("code", [appends, binds, assigns, reads])
-def test_the_replay_check_finds_variables_that_a_step_changes_or_that_differ(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
-) -> None:
-    lenient, strict = (scripted_run(code, strict=is_strict) for is_strict in (False, True))
-    assert lenient.one(do="step", step=1, previous=lenient.start()["grant"])["verdict"] == "done"
-    assert lenient.end(1)["body"] == 0
-    (warning,) = caplog.messages
-    result = strict.one(do="step", step=1, previous=strict.start()["grant"])
+def test_the_replay_check_finds_variables_that_a_step_changes_or_that_differ(scripted_run: Any, code: Any) -> None:
+    run = scripted_run(lambda w: [code][0](w))
+    result = run.one(do="step", step=1, previous=run.start()["grant"])
     assert (result["verdict"], result.get("started", False)) == ("stopped", code is not reads)
-    assert warning == f"flow: {result['reason']}"
-    assert warning.endswith(line(code.__name__))
+    assert result["reason"].endswith(line(code.__name__))
+
+
+def test_an_assignment_of_a_step_reaches_the_variable_of_the_workflow(scripted_run: Any) -> None:
+    run = scripted_run(lambda w: [assigns][0](w), check_replay=False)
+    run.one(do="step", step=1, previous=run.start()["grant"])
+    assert run.end(1)["body"] == 1
 
 
 def test_a_step_may_change_the_variables_of_its_program(scripted_run: Any) -> None:
@@ -392,7 +426,7 @@ def test_a_step_may_change_the_variables_of_its_program(scripted_run: Any) -> No
         alias, cents = outer, 5
         await w.step(tool)
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     assert run.one(do="step", step=1, previous=run.start()["grant"])["verdict"] == "done"
     assert (count, outer) == (1, [5])
 

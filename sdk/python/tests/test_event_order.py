@@ -97,7 +97,7 @@ def test_after_an_outage_only_the_bids_that_were_stored_in_time_count(
             await code(w, bids)
         return bids
 
-    node = posthorn_node([auction], strict=True, cached_runs=cached_runs)
+    node = posthorn_node([auction], cached_runs=cached_runs)
     run = node.start(auction, "1")
     node.stop_worker()
     for second in range(15, 160, 15):
@@ -123,7 +123,7 @@ def test_a_slow_step_in_a_loop_loses_no_bid_that_was_in_time(posthorn_node: Node
             bids.append(await w.step(verify, bid.result()))
         return bids
 
-    node = posthorn_node([auction], strict=True)
+    node = posthorn_node([auction])
     run = node.start(auction, "1")
     for second in range(15, 160, 15):
         node.advance(15)
@@ -156,7 +156,7 @@ def test_a_deadline_that_is_set_after_an_outage_gets_its_whole_time(posthorn_nod
         await w.signal(resume)
         return [round((w.now() - began).total_seconds()), await code(w)]
 
-    node = posthorn_node([question], strict=True)
+    node = posthorn_node([question])
     run = node.start(question, "1")
     node.stop_worker()
     node.advance(10)
@@ -178,7 +178,7 @@ def test_any_takes_waiting_signals_in_the_order_of_their_arrival(posthorn_node: 
             seen.append(steps.index(await w.any(*steps)))
         return seen
 
-    run = posthorn_node([plan], strict=True).start(plan, "1")
+    run = posthorn_node([plan]).start(plan, "1")
     for signal in (resume, pause, resume, pause):
         run.signal(signal)
     assert run.result() == [1, 0, 1, 0]

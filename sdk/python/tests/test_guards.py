@@ -24,7 +24,7 @@ def flow(is_guarded: bool, has_old_step: bool = False) -> Any:
 
 
 def test_a_run_that_waits_after_the_place_of_a_new_guard_has_passed_it(scripted_run: Any) -> None:
-    run = scripted_run(flow(True), strict=True)
+    run = scripted_run(flow(True))
     assert words(run.start(scripted_run(flow(False)).history_after(2))) == []
     for result in (run.end(1), run.start()):
         assert (result["verdict"], result["body"]) == ("done", 1)

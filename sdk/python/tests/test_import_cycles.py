@@ -1,4 +1,4 @@
-"""No modules of the package import each other, except for their types."""
+"""No modules of the package import each other, not even for their types."""
 
 from pathlib import Path
 
@@ -21,8 +21,8 @@ def test_the_package_has_no_cycle():
         ("from ..a import x", True),
         ("import shop.a", True),
         ("def late():\n    from .. import a", True),
-        ("if TYPE_CHECKING:\n    from ..a import x", False),
-        ("if TYPE_CHECKING:\n    pass\nelse:\n    from shop.a import x", True),
+        ("if TYPE_CHECKING:\n    from ..a import x", True),
+        ("from os import a", False),
     ],
 )
 def test_the_check_finds_a_planted_cycle(tmp_path, last, is_cycle):

@@ -41,20 +41,19 @@ def send(run: Any, value: object) -> None:
     run.signal(posthorn.Signal.remote("pay", type(value)), value)
 
 
-@pytest.mark.parametrize("strict", [True, False])
-def test_a_signal_that_only_the_new_release_can_read_is_listed_by_both(posthorn_node: Any, strict: bool) -> None:
+def test_a_signal_that_only_the_new_release_can_read_is_listed_by_both(posthorn_node: Any) -> None:
     old, new = release(Narrow), release(Wide)
-    node = posthorn_node([old], strict=strict)
+    node = posthorn_node([old])
     run = node.start(old, "1")
     node.deploy([new], keep_old=True)
     send(run, Wide("cash"))
     (problem,) = node.problems()
-    assert problem.kind == "unsafe_code"
+    assert problem.kind == "unread_signal"
     assert "'order/1', its code has skipped the signal 'pay': invalid signal: how: expected 'card'" in problem.reason
 
-    report = posthorn.check_runs([new], node, strict=strict)
+    report = posthorn.check_runs([new], node)
     assert report.passed and "order/1 has a warning: earlier code has skipped the signal 'pay'" in str(report)
-    assert not posthorn.check_runs([old], node, strict=strict).warnings
+    assert not posthorn.check_runs([old], node).warnings
 
     node.deploy([new])
     node.advance(4000)
@@ -66,7 +65,7 @@ def test_a_signal_that_only_the_new_release_can_read_is_listed_by_both(posthorn_
 
 def test_a_reset_gives_a_skipped_signal_to_the_current_release(posthorn_node: Any) -> None:
     old = release(Narrow)
-    node = posthorn_node([old], strict=True)
+    node = posthorn_node([old])
     run = node.start(old, "1")
     node.deploy([release(Wide)], keep_old=True)
     send(run, Wide("cash"))
@@ -77,7 +76,7 @@ def test_a_reset_gives_a_skipped_signal_to_the_current_release(posthorn_node: An
 @pytest.mark.parametrize("message", ["signal 'pay'", "update 'change'"])
 def test_a_field_that_the_release_lacks_is_listed_for_the_first_run(posthorn_node: Any, message: str) -> None:
     order = release(Narrow)
-    node = posthorn_node([order], strict=True)
+    node = posthorn_node([order])
     for id in "12":
         run = node.start(order, id)
         if message.startswith("signal"):
@@ -94,7 +93,7 @@ def test_a_model_may_ignore_fields_on_purpose_or_read_them_by_an_alias(posthorn_
     alias = pydantic.Field(validation_alias=pydantic.AliasChoices("bonus", "tip"))
     for hint in (tolerant, pydantic.create_model("Renamed", how=(str, ...), bonus=(int, alias))):
         order = release(hint)
-        node = posthorn_node([order], strict=True)
+        node = posthorn_node([order])
         run = node.start(order, "1")
         send(run, Tipped("card", 5))
         assert (run.result(), node.problems()) == ("card", [])

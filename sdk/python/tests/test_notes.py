@@ -12,7 +12,7 @@ from typing import Annotated, Any
 import pytest
 
 import posthorn
-from scripted_run import BEGUN, line_of, words
+from scripted_run import BEGUN, as_of_0_5, line_of, words
 
 Plain = dict[str, Any]
 SOURCES = ["input", "signal", "update", "result"]
@@ -54,10 +54,10 @@ def history_of(scripted_run: Any, source: str, hint: Any, body: object, **option
 
 
 def notes_of(history: list[Plain]) -> dict[int, Plain]:
-    return {entry.get("step", 0): entry["note"] for entry in history if "note" in entry}
+    return {entry.get("step", 0): entry["note"] for entry in as_of_0_5(history) if "note" in entry}
 
 
-def check(code: Any, history: list[Plain], strict: bool) -> posthorn.DeployReport:
+def check(code: Any, history: list[Plain]) -> posthorn.DeployReport:
     entries = [
         {**entry, "json": json.dumps(entry.get("body"))}
         | ({"note": json.dumps(entry["note"])} if "note" in entry else {})
@@ -65,7 +65,7 @@ def check(code: Any, history: list[Plain], strict: bool) -> posthorn.DeployRepor
     ]
     page = {"format": 1, "name": "flow/1", "state": "running", "from": 0, "entries": entries}
     export = io.StringIO(f'{json.dumps(page)}\n{{"exported":1}}')
-    return posthorn.check_runs([posthorn.workflow("flow")(code)], export, strict=strict)
+    return posthorn.check_runs([posthorn.workflow("flow")(code)], export)
 
 
 def as_of_0_4(history: list[Plain]) -> list[Plain]:
@@ -96,19 +96,19 @@ def test_computed_and_changed_defaults_keep_their_first_values(scripted_run: Any
         )
 
     history = history_of(scripted_run, source, hint(0), {"cents": 5})
-    result = scripted_run(bill(source, hint(3)), strict=True).start(history)
+    result = scripted_run(bill(source, hint(3))).start(history)
     assert (result["progress"], result.get("notes")) == ({"cents": 5, "discount": 0, "serial": 1}, None)
     required = usage(("cents", int), ("discount", int))
-    assert scripted_run(bill(source, required), strict=True).start(history)["progress"] == {"cents": 5, "discount": 0}
+    assert scripted_run(bill(source, required)).start(history)["progress"] == {"cents": 5, "discount": 0}
 
 
 @pytest.mark.parametrize("source", SOURCES)
 def test_a_new_field_takes_its_default_once_and_a_rollback_still_replays(scripted_run: Any, source: str) -> None:
     newer = usage(("cents", int), ("serial", int, field(default_factory=itertools.count(1).__next__)))
-    run = scripted_run(bill(source, newer), strict=True)
+    run = scripted_run(bill(source, newer))
     first = run.start(history_of(scripted_run, source, CENTS, {"cents": 5}))
     assert first["progress"] == run.start()["progress"] == {"cents": 5, "serial": 1}
-    assert scripted_run(bill(source, CENTS), strict=True).start(run.history)["progress"] == {"cents": 5}
+    assert scripted_run(bill(source, CENTS)).start(run.history)["progress"] == {"cents": 5}
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -116,33 +116,29 @@ def test_a_new_field_takes_its_default_once_and_a_rollback_still_replays(scripte
     ("newer", "reason"),
     [(usage(("cents", str), ("currency", str)), "cannot read"), (CENTS, "another value for the field 'cents'")],
 )
-def test_a_taken_value_that_would_differ_stops_every_run(
+def test_a_taken_value_that_would_differ_stops_the_run(
     scripted_run: Any, source: str, newer: type, reason: str
 ) -> None:
     history = history_of(scripted_run, source, usage(("cents", str)), {"cents": "605"})
-    result = scripted_run(bill(source, newer), strict=False).start(history)
+    result = scripted_run(bill(source, newer)).start(history)
     assert (result["verdict"], result["entries"], result.get("notes")) == ("stopped", [], None)
     assert reason in result["reason"]
     assert f"at {__file__}:" in result["reason"]
-    assert reason in check(bill(source, newer), history, strict=False).stopping[0].reason
+    assert reason in check(bill(source, newer), history).stopping[0].reason
 
 
 @pytest.mark.parametrize("source", SOURCES)
-def test_an_ignored_field_stops_a_strict_run_and_warns_in_any_other(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, source: str
-) -> None:
+def test_an_ignored_field_stops_the_run_unless_version_0_5_has_begun_it(scripted_run: Any, source: str) -> None:
     history = history_of(scripted_run, source, DISCOUNTED, {"cents": 1000, "discount": 400, "other": 1})
-    caplog.clear()
     renamed = bill(source, usage(("cents", int), ("rebate", int, 0)))
-    assert scripted_run(renamed, strict=False).start(history)["verdict"] == "waiting"
-    (warning,) = caplog.messages
-    assert "ignores the field 'discount'" in warning
-    assert warning == f"flow: {scripted_run(renamed, strict=True).start(history)['reason']}"
-    lenient, strict = check(renamed, history, strict=False), check(renamed, history, strict=True)
-    assert (lenient.passed, strict.passed, strict.stopping, strict.warnings) == (True, False, lenient.warnings, [])
-    assert "flow/1 has a warning: its code ignores the field 'discount'" in str(lenient)
+    reason = "its code ignores the field 'discount'"
+    assert reason in scripted_run(renamed).start(history)["reason"]
+    assert f"flow/1 would stop: {reason}" in str(check(renamed, history))
+    assert scripted_run(renamed).start(as_of_0_5(history))["verdict"] == "waiting"
+    report = check(renamed, as_of_0_5(history))
+    assert report.passed and f"flow/1 has a warning: {reason}" in str(report)
     mapped = usage(("cents", int), ("rebate", Annotated[int, posthorn.JsonName("discount")], 0))
-    assert scripted_run(bill(source, mapped), strict=True).start(history)["progress"] == {"cents": 1000, "rebate": 400}
+    assert scripted_run(bill(source, mapped)).start(history)["progress"] == {"cents": 1000, "rebate": 400}
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -159,7 +155,7 @@ def test_a_field_that_an_alias_or_a_validator_reads_is_not_ignored(
         model = pydantic.create_model(
             "Usage", cents=(int, ...), rebate=(int, rebate), serial=serial, __validators__=validators
         )
-        assert scripted_run(bill(source, model), strict=True).start(history)["verdict"] == verdict
+        assert scripted_run(bill(source, model)).start(history)["verdict"] == verdict
 
 
 def test_a_recorded_value_must_keep_its_fields_too(scripted_run: Any) -> None:
@@ -167,7 +163,7 @@ def test_a_recorded_value_must_keep_its_fields_too(scripted_run: Any) -> None:
         def price() -> hint:
             return hint(5)
 
-        return scripted_run(lambda w: w.run("price", price) and w.sleep(1), strict=True)
+        return scripted_run(lambda w: w.run("price", price) and w.sleep(1))
 
     assert "ignores the field 'discount'" in release(CENTS).start(release(DISCOUNTED).history_after())["reason"]
 
@@ -176,15 +172,15 @@ def test_a_recorded_value_must_keep_its_fields_too(scripted_run: Any) -> None:
 def test_an_invalid_message_stays_invalid_under_a_looser_hint(scripted_run: Any, source: str) -> None:
     history = history_of(scripted_run, source, CENTS, {})
     looser = bill(source, usage(("cents", int, 9)))
-    result = scripted_run(looser, strict=True).start(history)
+    result = scripted_run(looser).start(history)
     assert (result["verdict"], result["entries"], result.get("progress")) == ("waiting", [], None)
-    assert check(looser, history, strict=True).passed
+    assert check(looser, history).passed
 
 
 @pytest.mark.parametrize("source", ["input", "result"])
 def test_a_corrected_hint_reads_the_input_or_result_at_which_a_run_has_ended(scripted_run: Any, source: str) -> None:
     history = history_of(scripted_run, source, usage(("amount", int)), {"cents": 5, "other": 1})
-    run = scripted_run(bill(source, CENTS), strict=True)
+    run = scripted_run(bill(source, CENTS))
     assert run.start(history)["progress"] == run.start()["progress"] == {"cents": 5}
 
 
@@ -196,10 +192,9 @@ def test_a_history_without_notes_replays_as_before_and_the_check_reports_its_dou
 ) -> None:
     history, code = as_of_0_4(history_of(scripted_run, "signal", CENTS, body)), bill("signal", CENTS)
     caplog.clear()
-    result = scripted_run(code, strict=True).start(history)
+    result = scripted_run(code).start(history)
     assert (result["verdict"], result["entries"], result.get("notes"), caplog.messages) == ("waiting", [], None, [])
-    assert doubt in check(code, history, strict=False).warnings[0].reason
-    assert doubt in check(code, history, strict=True).stopping[0].reason
+    assert doubt in check(code, history).warnings[0].reason
 
 
 def test_the_defaults_of_parameters_keep_their_values_or_the_run_stops(scripted_run: Any) -> None:
@@ -208,7 +203,7 @@ def test_the_defaults_of_parameters_keep_their_values_or_the_run_stops(scripted_
             w.report(str(fee * seats))
             await w.sleep(1)
 
-        return scripted_run(code, strict=False)
+        return scripted_run(code)
 
     begun = [{**BEGUN, "body": {"seats": 3}}]
     for hint in (Decimal, Any):
@@ -226,7 +221,7 @@ def test_the_defaults_of_items_in_a_set_keep_their_values(scripted_run: Any) -> 
         return dict(sorted((item.sku, item.count) for item in items))
 
     history = history_of(scripted_run, "signal", hint(1), [{"sku": "b"}, {"sku": "a", "count": 5}], show=show)
-    assert scripted_run(bill("signal", hint(2), show), strict=True).start(history)["progress"] == {"a": 5, "b": 1}
+    assert scripted_run(bill("signal", hint(2), show)).start(history)["progress"] == {"a": 5, "b": 1}
 
 
 def test_a_model_of_pydantic_is_converted_once_and_its_defaults_stay_unset(scripted_run: Any) -> None:
@@ -241,7 +236,7 @@ def test_a_model_of_pydantic_is_converted_once_and_its_defaults_stay_unset(scrip
         return [patch.cents, patch.serial, sorted(patch.model_fields_set)]
 
     history = history_of(scripted_run, "signal", hint, {"cents": 6}, show=show)
-    assert scripted_run(bill("signal", hint, show), strict=True).start(history)["progress"] == [600, 1, ["cents"]]
+    assert scripted_run(bill("signal", hint, show)).start(history)["progress"] == [600, 1, ["cents"]]
 
 
 def test_the_notes_for_a_new_field_are_spread_over_several_results(scripted_run: Any) -> None:

@@ -69,7 +69,7 @@ def test_a_turn_writes_only_if_it_commits_and_a_reader_needs_no_worker(posthorn_
 
 
 def test_values_keep_their_types(posthorn_node):
-    node = posthorn_node([Log], strict=True)
+    node = posthorn_node([Log])
     node.call(Log.quote, "1", price := Price(Decimal("0.12345678901234567890123")))
     assert (node.written(Log, "1", prices), node.written(Log, "1", anything)) == ([price], [None])
     assert next(node.read("log", "1", "prices")).value["currency"] == "EUR"
@@ -270,7 +270,7 @@ def test_run_code_writes_once_through_replays_and_continuations(posthorn_node):
             w.continue_as_new(left - 1)
         w.write(text, "last")
 
-    node = posthorn_node([kind := flow(code)], strict=True)
+    node = posthorn_node([kind := flow(code)])
     run = node.start(kind, "1", 2)
     events = node.submit(list, run.read(text))
     for _ in range(3):
@@ -278,7 +278,7 @@ def test_run_code_writes_once_through_replays_and_continuations(posthorn_node):
         run.signal(go_on)
         node.advance(1)
     assert words(events.result()) == ["round 2", "round 1", "round 0", "last"]
-    report = posthorn.check_runs([kind], io.StringIO(run.export()), strict=True)
+    report = posthorn.check_runs([kind], io.StringIO(run.export()))
     assert (report.passed, report.passed_count) == (True, 1), str(report)
 
 

@@ -18,7 +18,7 @@ consent, amount, counterbid = (
     posthorn.Signal("amount", int),
     posthorn.Update("counterbid", int),
 )
-pytestmark = [pytest.mark.parametrize("wait", WAITS), pytest.mark.parametrize("strict", [True, False])]
+pytestmark = pytest.mark.parametrize("wait", WAITS)
 
 
 def payout(wait: str, **options: Any) -> Any:
@@ -29,8 +29,8 @@ def payout(wait: str, **options: Any) -> Any:
     return code
 
 
-def test_the_wait_goes_on_after_the_recorded_timeout(wait: str, strict: bool, scripted_run: Any) -> None:
-    run = scripted_run(payout(wait), strict=strict)
+def test_the_wait_goes_on_after_the_recorded_timeout(wait: str, scripted_run: Any) -> None:
+    run = scripted_run(payout(wait))
     run.start(scripted_run(payout(wait, timeout=5)).history_after())
     result = run.end(1, end="timed_out", at=6000, since=6000)
     assert words(result) == [wait] and "due" not in result["entries"][0] and "progress" not in result
@@ -38,10 +38,10 @@ def test_the_wait_goes_on_after_the_recorded_timeout(wait: str, strict: bool, sc
     assert run.end(2, body=7, at=7000, since=7000)["progress"] is True
 
 
-def test_a_run_that_has_gone_on_from_the_timeout_stops(wait: str, strict: bool, scripted_run: Any) -> None:
+def test_a_run_that_has_gone_on_from_the_timeout_stops(wait: str, scripted_run: Any) -> None:
     old = scripted_run(payout(wait, timeout=5))
     old.start()
     assert old.end(1, end="timed_out")["progress"] is False
-    result = scripted_run(payout(wait), strict=strict).start(old.history)
+    result = scripted_run(payout(wait)).start(old.history)
     assert result["verdict"] == "stopped"
     assert "gone on after a timeout" in result["reason"] and __file__ in result["reason"]

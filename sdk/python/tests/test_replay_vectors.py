@@ -65,6 +65,8 @@ class Interpreter:
                 self.outputs.append(round(self.w.now().timestamp() * 1000))
             case ["onCancel", program]:
                 self.w.on_cancel(lambda _: self.run(program))
+            case ["onFailure", name, value]:
+                self.w.with_options(name=name).on_failure(str, value)
             case ["continue"]:
                 self.w.continue_as_new()
             case _:
@@ -84,6 +86,8 @@ class Interpreter:
                 return self.w.update(UPDATE)
             case ["call", name, value]:
                 return self.w.activity(name, "a", value)
+            case ["function", name, value]:
+                return self.w.with_options(name=name).step(abs, value)
         raise RuntimeError(f"unknown step {step}")
 
     def take(self, value: Any) -> None:
@@ -111,6 +115,8 @@ def check(result: Plain, task: Plain, known: int) -> None:
     if result["verdict"] == "done":
         assert result.get("body") == task.get("body")
     if "notes" in task:
+        for note in result.get("notes", ()):
+            note["body"].pop("keepsFields", None)
         assert result.get("notes") == task["notes"]
 
 
@@ -119,7 +125,7 @@ def record(history: list[Plain], task: Plain, result: Plain, is_old_node: bool) 
     if "event" in task:
         history.append(dict(task["event"]))
     for entry in result["entries"]:
-        dropped = ["due", "digest", "revision"] if is_old_node else []
+        dropped = ["due", "digest", "release", "revision"] if is_old_node else []
         if entry.get("kind") not in ("run", "version"):
             dropped.append("body")
         history.append({name: value for name, value in entry.items() if name not in dropped})
@@ -129,16 +135,17 @@ def record(history: list[Plain], task: Plain, result: Plain, is_old_node: bool) 
 
 
 def play(scripted_run: Callable[..., ScriptedRun], vector: Plain, always_replays: bool) -> None:
-    def worker_of(release: Plain) -> ScriptedRun:
-        strict = vector.get("strict", True)
-        return scripted_run(lambda _: None, workflow_of(release), strict=strict, check_replay=False)
+    def worker_of(release: Plain, default: int) -> ScriptedRun:
+        run = scripted_run(lambda _: None, workflow_of(release), check_replay=False)
+        run.use_release(release.get("release", default))
+        return run
 
     history = copy.deepcopy(vector.get("history", [{"e": "begun", "at": 1000}]))
     history[0]["body"] = {}
-    worker, previous = worker_of(vector), None
+    worker, previous = worker_of(vector, 1), None
     for task in vector["tasks"]:
         if "deploy" in task:
-            worker, previous = worker_of(task["deploy"]), None
+            worker, previous = worker_of(task["deploy"], 2), None
         event = {"event": task["event"]} if "event" in task else {}
         last = next(entry["at"] for entry in reversed([*history, *event.values()]) if "at" in entry)
         source = {"history": history} if always_replays or previous is None else {"previous": previous}

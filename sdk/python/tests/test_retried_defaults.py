@@ -38,7 +38,7 @@ def test_a_retry_after_compensations_keeps_a_computed_default(posthorn_node: Any
         w.on_failure(refund)
         await w.child(without_id, "1")
 
-    node = posthorn_node([order, parent], strict=True)
+    node = posthorn_node([order, parent])
     run = node.start(parent if is_child else without_id, "1")
     node.advance(5)
     run.retry()

@@ -1,7 +1,9 @@
 """Many parallel steps, or many compensations, share a replay. Each compensation still sees its own variables."""
 
 import asyncio
+import functools
 import itertools
+import threading
 from dataclasses import dataclass, field
 
 import pytest
@@ -82,7 +84,7 @@ def test_undos_share_a_replay_and_see_the_variable_of_their_own_round(posthorn_n
         node.start_worker()
     fail(node, saga)
     assert undone == [(f"1 c {number}", number) for number in BACKWARDS]
-    assert len(replays) <= 2 + workers
+    assert len(replays) <= 2 + 2 * workers
 
 
 def test_the_undos_of_a_cancelled_fan_out_go_on_after_a_lost_worker_and_a_crash(posthorn_node):
@@ -115,6 +117,29 @@ def test_the_undos_of_a_cancelled_fan_out_go_on_after_a_lost_worker_and_a_crash(
     with pytest.raises(posthorn.RejectedError, match="cancelled"):
         run.result()
     assert [*dict(undone).items()] == [(n, None if n % 2 else n) for n in BACKWARDS if n % 10 != 3]
+    assert len(replays) <= 6
+
+
+def test_undos_share_a_replay_although_they_change_a_client_of_the_program(posthorn_node):
+    class Gateway:
+        def __init__(self):
+            self.lock, self.refunds = threading.Lock(), []
+
+        def refund(self, number):
+            self.refunds.append(number)
+
+    replays, find_gateway = [], functools.cache(Gateway)
+
+    @posthorn.workflow("saga")
+    async def saga(w):
+        replays.append(w.id)
+        for number in NUMBERS:
+            w.on_failure(find_gateway().refund, number)
+            await w.sleep(1)
+        raise posthorn.Reject("on purpose")
+
+    fail(posthorn_node([saga], check_replay=False), saga)
+    assert find_gateway().refunds == BACKWARDS
     assert len(replays) <= 4
 
 

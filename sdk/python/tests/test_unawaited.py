@@ -1,8 +1,6 @@
 """Exceptions, failures and steps that workflow code does not await."""
 
 import asyncio
-import warnings
-from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -11,7 +9,7 @@ import pytest
 
 import posthorn
 from posthorn import WorkflowContext
-from scripted_run import BEGUN, line_of, named
+from scripted_run import BEGUN, as_of_0_5, line_of, named, words
 
 line = partial(line_of, __file__)
 approved = posthorn.Signal("approved")
@@ -19,19 +17,12 @@ asked = posthorn.Update("asked", int)
 FAILED = {"end": "failed", "reason": "no"}
 
 
-@pytest.fixture(autouse=True)
-def no_warning_of_python() -> Iterator[None]:
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "coroutine .* was never awaited")
-        yield
-
-
 def receipt() -> None:
     pass
 
 
 async def faulty() -> None:
-    raise KeyError("secret")  # bug
+    raise KeyError("unseen")  # bug
 
 
 async def bug_in_task(w: WorkflowContext) -> None:
@@ -73,10 +64,6 @@ async def rejection(w: WorkflowContext) -> None:
     await asyncio.wait([asyncio.create_task(background())])
 
 
-async def coroutine(w: WorkflowContext) -> None:
-    function(w)  # type: ignore[unused-coroutine]  # coroutine
-
-
 async def bug_in_other_branch(w: WorkflowContext) -> None:
     async def declined() -> None:
         raise posthorn.Reject("no")
@@ -108,7 +95,7 @@ async def in_handler(w: WorkflowContext) -> None:
 
 def last_result(run: Any, code: Any) -> Any:
     result = run.start()
-    return run.end(1, since=1000, **FAILED) if code in (failure, in_handler) else result
+    return run.end(1, since=1000, **FAILED) if code is failure else result
 
 
 @pytest.mark.parametrize(
@@ -120,39 +107,72 @@ def last_result(run: Any, code: Any) -> Any:
         (bug_in_other_branch, "bug", "a task that no code awaits has raised KeyError"),
         (unstarted_task, "settle", "the function 'receipt' of that task never runs"),
         (started_task, "settle", "the function 'receipt' of that task never runs"),
-        (in_handler, "in_handler", "without awaiting the function 'receipt'"),
-        (function, "function", "without awaiting the function 'receipt'"),
-        (call, "call", "without awaiting the ask 'receipt'"),
-        (in_task, "in_task", "without awaiting the call 'mailer'"),
         (failure, "failure", "without reading the failure of the function 'receipt'"),
         (rejection, "rejection", "without reading the failure of a task"),
-        (coroutine, "coroutine", "function() was never awaited"),
     ],
 )
-def test_a_lost_step_or_error_stops_a_strict_run_and_warns_once_in_any_other(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any, mark: str, text: str
-) -> None:
-    lenient = scripted_run(code, strict=False)
-    assert "stopped" not in (last_result(lenient, code)["verdict"], lenient.start()["verdict"])
-    (warning,) = (record.message for record in caplog.records if record.levelname == "WARNING")
-    assert text in warning
-    assert warning.endswith(line(mark))
-    assert "secret" not in warning
-    strict = scripted_run(code, strict=True)
-    for result in (last_result(strict, code), strict.start()):
-        assert (result["verdict"], f"flow: {result['reason']}") == ("stopped", warning)
+def test_a_lost_step_or_error_stops_the_run(scripted_run: Any, code: Any, mark: str, text: str) -> None:
+    run = scripted_run(code)
+    for result in (last_result(run, code), run.start()):
+        assert result["verdict"] == "stopped" and text in result["reason"]
+        assert result["reason"].endswith(line(mark))
 
 
-@pytest.mark.parametrize("code", [bug_in_task, function, failure])
-def test_the_replay_of_a_history_of_0_4_only_warns(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any
-) -> None:
-    run = scripted_run(code, strict=False)
-    last_result(run, code)
-    history = [{name: one for name, one in entry.items() if name not in ("note", "since")} for entry in run.history]
-    caplog.clear()
-    assert scripted_run(code, strict=True).start(history)["verdict"] != "stopped"
-    assert [record.levelname for record in caplog.records].count("WARNING") == 1
+def test_a_mistake_in_the_past_stops_nothing(scripted_run: Any, caplog: pytest.LogCaptureFixture) -> None:
+    run = scripted_run(bug_in_task)
+    assert run.start(as_of_0_5(scripted_run(lambda w: w.sleep(1)).history_after()))["verdict"] == "waiting"
+    assert (run.end(1)["verdict"], caplog.messages) == ("done", [])
+
+
+@pytest.mark.parametrize("code", [function, call, in_task, in_handler])
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_run_waits_for_a_step_that_no_code_awaits(scripted_run: Any, code: Any, fails: bool) -> None:
+    run = scripted_run(code)
+    step = run.history_after()[-1]["step"]
+    if code is in_handler:
+        step = run.end(1, since=1000, **FAILED)["entries"][0]["step"]
+    assert run.start()["verdict"] == "waiting"
+    for result in (run.end(step, since=1000, **(FAILED if fails else {})), run.start()):
+        assert result["verdict"] == ("stopped" if fails else "continued" if code is call else "done")
+        assert not fails or result["reason"].endswith(line(code.__name__))
+
+
+def test_a_run_takes_no_signals_while_it_waits_for_such_a_step(scripted_run: Any) -> None:
+    async def code(w: WorkflowContext) -> int:
+        w.on_signal(approved, lambda: None)
+        _deadline = w.sleep(1)
+        w.step(receipt)
+        return 7
+
+    run = scripted_run(code)
+    assert words(run.start()) == ["signal approved", "sleep 1000", "function receipt", "withdrawn 1"]
+    assert [(one["verdict"], one["entries"]) for one in (run.start(), run.end(2))] == [("waiting", [])] * 2
+    assert run.one(do="step", step=3, previous=run.previous)["verdict"] == "done"
+    assert run.end(3)["body"] == run.start()["body"] == 7
+
+
+@pytest.mark.parametrize("cached_runs", [0, 10])
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_node_runs_such_a_step_or_cancels_its_run(posthorn_node: Any, cached_runs: int, is_cancelled: bool) -> None:
+    sent = []
+
+    def mail() -> None:
+        node.sleep(10)
+        sent.append(1)
+
+    @posthorn.workflow("flow")
+    async def flow(w: WorkflowContext) -> None:
+        w.on_cancel(lambda _: None)
+        w.on_signal(approved, lambda: None)
+        w.step(mail)
+
+    node = posthorn_node([flow], cached_runs=cached_runs)
+    run = node.start(flow, "1")
+    if is_cancelled:
+        run.cancel()
+    node.advance(20)
+    assert (run.describe().state, node.problems()) == ("cancelled" if is_cancelled else "completed", [])
+    assert is_cancelled or sent == [1]
 
 
 async def cancelled(w: WorkflowContext) -> None:
@@ -235,7 +255,7 @@ async def gathered_tasks(w: WorkflowContext) -> None:
     ],
 )
 def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.LogCaptureFixture, code: Any) -> None:
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     result = run.start()
     for entry in result["entries"]:
         if result["verdict"] == "waiting":
@@ -244,7 +264,7 @@ def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.
 
 
 def test_the_second_failure_in_a_gather_is_not_a_mistake(scripted_run: Any) -> None:
-    run = scripted_run(gathered_tasks, strict=True)
+    run = scripted_run(gathered_tasks)
     run.start()
     assert [run.end(step, since=1000, **FAILED)["verdict"] for step in (1, 2)] == ["waiting", "waiting"]
     assert run.end(3, since=1000)["verdict"] == "done"
@@ -260,7 +280,7 @@ def test_a_signal_that_a_loser_of_wait_has_taken_must_be_read(scripted_run: Any,
         if look:
             look(steps[1])
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     result = [run.end(step, since=1000) for step in (1, 2, 3)][-1]
     assert result["verdict"] == ("done" if look else "stopped")
@@ -282,42 +302,23 @@ def test_an_update_that_a_loser_of_wait_has_taken_must_be_read(
         if continues:
             w.continue_as_new()
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     result = [run.end(step, since=1000, body=1) for step in (2, 1, 3)][-1]
     assert (result["verdict"] == "stopped") != reads
     assert reads or "without reading the update" in result["reason"]
 
 
-@pytest.mark.parametrize("wrap", [lambda step: step, asyncio.create_task])
-@pytest.mark.parametrize("ends", [(2, 1, 3), (2, 3, 1)])
-@pytest.mark.parametrize("reads", [False, True])
-def test_a_loser_of_wait_that_takes_the_signal_of_a_later_wait_gets_a_warning(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, wrap: Any, ends: tuple[int, ...], reads: bool
-) -> None:
-    async def code(w: WorkflowContext) -> None:
-        loser = wrap(w.signal(approved))  # earlier
-        await asyncio.wait([loser, w.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
-        await w.sleep(1)
-        await asyncio.gather(w.signal(approved), *([loser] if reads else []))
-
-    run = scripted_run(code, strict=True)
-    run.start()
-    assert [run.end(step, since=1000) for step in ends][-1]["verdict"] == "waiting"
-    assert len(caplog.messages) == (0 if reads else 1)
-    assert reads or ("waits again for the signal" in caplog.text and line("earlier") in caplog.text)
-
-
-@pytest.mark.parametrize("then", ["ends", "continues", "waits again"])
+@pytest.mark.parametrize("then", ["ends", "continues"])
 @pytest.mark.parametrize("use", ["none", "reads", "stores", "gathers"])
-def test_a_losing_coroutine_whose_signal_is_dropped_gets_a_warning(
+def test_a_losing_coroutine_whose_signal_is_dropped_is_listed(
     scripted_run: Any, caplog: pytest.LogCaptureFixture, then: str, use: str
 ) -> None:
     async def code(w: WorkflowContext) -> None:
         stored = []
 
         async def approval() -> object:
-            signal = await w.signal(approved)  # in a coroutine
+            signal = await w.signal(approved)
             return stored.append(signal) if use == "stores" else [signal]
 
         loser = asyncio.create_task(approval())
@@ -329,14 +330,12 @@ def test_a_losing_coroutine_whose_signal_is_dropped_gets_a_warning(
             await asyncio.gather(loser, w.signal(approved))
         if then == "continues":
             w.continue_as_new()
-        if then == "waits again":
-            await w.signal(approved)
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     run.start()
     assert [run.end(step, since=1000) for step in (1, 2, 3)][-1]["verdict"] != "stopped"
     assert len(caplog.messages) == (use == "none")
-    assert use != "none" or ("its result is unread" in caplog.text and line("in a coroutine") in caplog.text)
+    assert use != "none" or ("its result is unread" in caplog.text)
 
 
 def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run: Any) -> None:
@@ -347,33 +346,16 @@ def test_a_run_that_fails_or_is_cancelled_need_not_await_its_steps(scripted_run:
             raise posthorn.Reject("invalid")
         await w.sleep(1)
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     assert run.start([*run.history_after(), {"e": "ended", "step": 1, "at": 1000, "end": "done"}])["verdict"] == "done"
     assert run.start([{**BEGUN, "body": {"is_valid": False}}])["verdict"] == "failed"
 
 
-def test_clean_up_code_that_does_not_await_a_step_stops_a_strict_run(scripted_run: Any) -> None:
+def test_the_run_waits_for_a_step_that_its_clean_up_code_does_not_await(scripted_run: Any) -> None:
     async def code(w: WorkflowContext) -> None:
-        async def clean_up(_: str) -> None:
-            w.step(receipt)  # clean_up
-
-        w.on_cancel(clean_up)
+        w.on_cancel(lambda _: function(w))
         await w.sleep(1)
 
-    run = scripted_run(code, strict=True)
+    run = scripted_run(code)
     result = run.start([*run.history_after(), {"e": "ended", "step": 1, "at": 1000, "end": "done"}])
-    assert result["verdict"] == "stopped"
-    assert result["reason"].endswith(line("clean_up"))
-
-
-@pytest.mark.parametrize(("strict", "verdict"), [(True, "stopped"), (False, "done")])
-def test_a_step_that_forgets_an_await_stops_a_strict_run(
-    scripted_run: Any, caplog: pytest.LogCaptureFixture, strict: bool, verdict: str
-) -> None:
-    async def careless() -> None:
-        faulty()  # type: ignore[unused-coroutine]  # careless
-
-    run = scripted_run(lambda w: w.step(careless), strict=strict)
-    result = run.one(do="step", step=1, previous=run.start()["grant"])
-    assert (result["verdict"], result.get("started", False)) == (verdict, strict)
-    assert line("careless") in caplog.text
+    assert (result["verdict"], run.end(3)["verdict"]) == ("waiting", "done")

@@ -36,7 +36,7 @@ def test_generated_workflows_replay_in_another_process():
     command = [os.environ.get("POSTHORN_TEST_PYTHON", sys.executable), random_workflows.__file__, count]
     environment = {**os.environ, "PYTHONPATH": str(Path(posthorn.__file__).parents[1])}
     export = subprocess.check_output(command, env=environment, text=True, timeout=600)
-    report = posthorn.check_runs([random_workflows.generated], io.StringIO(export), strict=False)
+    report = posthorn.check_runs([random_workflows.generated], io.StringIO(export))
     assert (report.passed_count, report.stopping, report.unchecked) == (int(count), [], [])
 
 
@@ -224,14 +224,6 @@ def test_polling_stops_the_run(scripted_run, monkeypatch):
     result = run.start()
     assert result["hung"]
     assert result["reason"].endswith(f"without waiting for a step\n    at {line_of(__file__, 'polls')}")
-
-
-def test_a_bug_in_a_task_that_is_not_awaited_is_logged(scripted_run, caplog):
-    async def faulty():
-        raise KeyError("unseen")
-
-    assert scripted_run(lambda w: asyncio.create_task(faulty()) and w.sleep(1)).start()["verdict"] == "waiting"
-    assert caplog.text.count("KeyError: 'unseen'") == 1
 
 
 def test_an_evicted_execution_leaves_no_entry_warning_or_log(scripted_run, caplog, monkeypatch):

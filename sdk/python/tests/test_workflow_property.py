@@ -67,7 +67,7 @@ def holds(check: Callable[..., None], *strategies: Any, is_planted: bool = False
 
 
 def result_of(case: Case, before_minute: Callable[[Play, int], object] | None = None, **options: Any) -> list[Any]:
-    with TestNode([workflow_of(case)], strict=True, check_replay=False, **options) as node:
+    with TestNode([workflow_of(case)], check_replay=False, **options) as node:
         play = Play(node, case)
         for minute in ALL_MINUTES:
             if before_minute:
@@ -116,11 +116,11 @@ def changed(case: Case, change: Schema | tuple[str, int]) -> Case:
 
 def check_deploy(case: Case, minute: int, change: Schema | tuple[str, int]) -> None:
     newer = workflow_of(changed(case, change))
-    with TestNode([workflow_of(case)], strict=True, check_replay=False) as node:
+    with TestNode([workflow_of(case)], check_replay=False) as node:
         play = Play(node, case)
         for earlier in range(1, minute + 1):
             play.send_signals(earlier)
-        past, report = play.run.progress() or [], posthorn.check_runs([newer], node, strict=True)
+        past, report = play.run.progress() or [], posthorn.check_runs([newer], node)
         node.deploy([newer])
         result = play.result()
         assert report.passed == (result is not None), str(report)
@@ -155,7 +155,7 @@ def test_an_absent_worker_does_not_change_the_result_if_the_deadlines_were_set_b
 
 
 @pytest.mark.parametrize("change", ["schema", "steps"])
-def test_after_a_change_a_strict_run_has_the_same_past_or_stops_as_the_check_has_said(change: str) -> None:
+def test_after_a_change_a_run_has_the_same_past_or_stops_as_the_check_has_said(change: str) -> None:
     holds(*PROPERTIES[change])
 
 
@@ -179,7 +179,7 @@ def end_at_once(sleep: Sleep) -> None:
     [
         ("restarts", Notes, "for_result", lambda *_: []),
         ("outage", Sleep, "end_if_overdue", end_at_once),
-        ("schema", Execution, "refuse", lambda *_, **__: None),
+        ("schema", Execution, "overrule", lambda *_, **__: None),
         ("steps", Execution, "compare_digests", lambda *_: None),
     ],
 )

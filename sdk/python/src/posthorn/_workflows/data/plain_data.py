@@ -88,7 +88,8 @@ class FirstForms:
         self._forms: dict[int, tuple[object, str | None]] = {}
 
     def of(self, value: object, compute: Callable[[], str | None]) -> str | None:
-        found = self._forms[id(value)] = self._forms.pop(id(value), None) or (value, compute())
+        found = self._forms.pop(id(value)) if id(value) in self._forms else (value, compute())
+        self._forms[id(value)] = found
         if len(self._forms) > _FIRST_FORMS_MAX:
             del self._forms[next(iter(self._forms))]
         return found[1]

@@ -24,7 +24,7 @@ def fingerprint(
 ) -> Fingerprint:
     """Hashes the ids of the objects that `roots` reach. Beyond `parts_max` objects, only a container's size counts.
 
-    `parts_of` returns `None` for an object whose state is hidden. `alive` gets all objects, so that they keep their ids.
+    `parts_of` returns `None` for an object whose state is hidden. `alive` gets all objects, which so keep their ids.
     """
     values, sizes, opened, is_complete = [*roots], [], set(), True
     for value in values:

@@ -384,6 +384,8 @@ class Execution(RunState):
                 f"its code raises {type(error).__name__} after `w.continue_as_new`, so that exception is lost",
                 raising_line(error, self.workflow.module),
             )
+        elif isinstance(error, EncodeError):
+            self.has_code_ended = True
 
     def stop_if_stalled(self) -> None:
         if self._first_awaited() is not None:
