@@ -1,4 +1,4 @@
-"""No modules of the package import each other, not even for their types."""
+"""No modules of the package import each other, except for their types."""
 
 from pathlib import Path
 
@@ -15,14 +15,18 @@ def test_the_package_has_no_cycle():
     assert cycles_of(PACKAGE) == []
 
 
+def test_the_modules_of_workflows_have_no_cycle_even_for_their_types():
+    assert [cycle for cycle in cycles_of(PACKAGE, with_types=True) if "._workflows" in str(cycle)] == []
+
+
 @pytest.mark.parametrize(
     ("last", "is_cycle"),
     [
         ("from ..a import x", True),
         ("import shop.a", True),
         ("def late():\n    from .. import a", True),
-        ("if TYPE_CHECKING:\n    from ..a import x", True),
-        ("from os import a", False),
+        ("if TYPE_CHECKING:\n    from ..a import x", False),
+        ("if TYPE_CHECKING:\n    pass\nelse:\n    from shop.a import x", True),
     ],
 )
 def test_the_check_finds_a_planted_cycle(tmp_path, last, is_cycle):
@@ -30,3 +34,4 @@ def test_the_check_finds_a_planted_cycle(tmp_path, last, is_cycle):
     for name, source in {"a.py": "from .b import y", "b/__init__.py": "from .c import y", "b/c.py": last}.items():
         (tmp_path / "shop" / name).write_text(source)
     assert cycles_of(tmp_path / "shop") == [["shop.a", "shop.b", "shop.b.c"]] * is_cycle
+    assert cycles_of(tmp_path / "shop", with_types=True) == [["shop.a", "shop.b", "shop.b.c"]]

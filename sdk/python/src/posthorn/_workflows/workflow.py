@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any, Concatenate, ParamSpec, TypeAlias, TypeVar, Unpack
 
 from .._arguments import check_integer, check_string
+from .._codec import signature_of
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
 from .._output import Outputs
@@ -61,7 +62,7 @@ class WorkflowOptions(KindOptions, total=False):
 
 
 def _takes_context(function: Callable[..., object]) -> bool:
-    hint = next(iter(inspect.signature(function).parameters.values())).annotation
+    hint = next(iter(signature_of(function).parameters.values())).annotation
     return not (hint in (str, int, float, bool) or is_dataclass(hint))
 
 

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from uuid import UUID
 from zlib import crc32
 
+from ..._codec import signature_of
 from .record_fields import RecordField, fields_of, is_default
 
 _DEPTH_MAX = 64
@@ -182,7 +183,7 @@ def _parameters_of(function: Callable[..., Any] | None) -> Sequence[str]:
         code = function.__code__
         return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
     with suppress(TypeError, ValueError):
-        return [*inspect.signature(function).parameters]
+        return [*signature_of(function).parameters]
     return ()
 
 

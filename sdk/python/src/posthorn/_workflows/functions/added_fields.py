@@ -5,12 +5,12 @@ A digest has all fields. If it left out those at their defaults, it would change
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Container, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, combinations, islice
 from typing import Any, TypeVar
 
+from ..._codec import signature_of
 from ..data.plain_data import Arguments, Omissions
 from ..data.record_fields import is_default
 
@@ -31,7 +31,7 @@ def earlier_digests_of_call(
     # An argument may be passed by position, so these need the signature.
     at_default: dict[Hashable, int | str] = {}
     with suppress(TypeError, ValueError):
-        for index, one in enumerate(inspect.signature(function).parameters.values()):
+        for index, one in enumerate(signature_of(function).parameters.values()):
             is_positional = index < len(args) and one.kind in (one.POSITIONAL_ONLY, one.POSITIONAL_OR_KEYWORD)
             if (is_positional or one.name in kwargs) and is_default(
                 args[index] if is_positional else kwargs[one.name], one.default

@@ -1,9 +1,9 @@
 """Passes the value and the user of a signal or an update to its handler."""
 
-import inspect
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from ..._codec import signature_of
 from ..._user import parse_user
 from ..messages import RunMessage
 from .steps import check_arguments
@@ -26,7 +26,7 @@ def handler_call(message: RunMessage[Any], handler: Callable[..., Any]) -> Handl
 
 def _takes_user(handler: Callable[..., Any], count: int) -> bool:
     try:
-        inspect.signature(handler, follow_wrapped=False).bind(*[None] * count, user=None)
+        signature_of(handler, follow_wrapped=False).bind(*[None] * count, user=None)
     except TypeError:
         return False
     return True

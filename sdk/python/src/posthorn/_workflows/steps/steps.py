@@ -10,7 +10,7 @@ from types import FunctionType
 from typing import Any, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
 from ..._arguments import check_options, check_string
-from ..._codec import ANY, Codec, result_codec
+from ..._codec import ANY, Codec, result_codec, signature_of
 from ..._duration import delay_of, time_limit
 from ..._kind import Message, handler_of, name_of, untyped_message
 from ..._wire.items import without_none
@@ -263,7 +263,7 @@ def message_entry(kind: str, target: Any, args: Sequence[Any], kwargs: Mapping[s
 def check_arguments(function: Callable[..., Any], what: str, /, *args: Any, **kwargs: Any) -> None:
     """Finds a wrong signature now, although the function may run only days later."""
     try:
-        inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
+        signature_of(function, follow_wrapped=False).bind(*args, **kwargs)
     except ValueError:
         pass  # Some built-in functions have no signature.
     except TypeError as error:
