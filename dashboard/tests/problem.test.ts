@@ -88,3 +88,14 @@ test('an incomplete index names its kind, and links to an omitted actor', () => 
   assert.equal(told.title, 'Indexes and lists of order omit 3 actors');
   assert.equal(told.href, '/actors?name=order%2F&actor=order%2F7');
 });
+
+test('a warning of a worker names its workflow, and keeps its text', () => {
+  for (const [code, what] of [
+    ['unread_signal', 'has not read a message'],
+    ['stalled_run', 'has stalled'],
+  ] as const) {
+    const told = tell({ ...aProblem(code, '/code/order', 1, `a run of 'order' ${what}: why`), remedy: 'deploy' });
+    assert.equal(told.title, `A run of order ${what}`);
+    assert.equal(told.detail, 'why. To fix this, deploy.');
+  }
+});
