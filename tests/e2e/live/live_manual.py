@@ -30,7 +30,7 @@ CPP = r"""
 #include "token.hpp"
 
 int main(int argc, char** argv) {
-  if (argc > 1) return posthorn::run(argc, argv, posthorn::service("chat").strict().with(room_kind()).with(answer_kind()));
+  if (argc > 1) return posthorn::run(argc, argv, posthorn::service("chat").with(room_kind()).with(answer_kind()));
   auto server = *posthorn::service_client::connect();
   const auto client = *posthorn::service_client::connect({.token = [&] { return token_for(server, "anna")->token; }});
   auto lines = client.watch<Latest>(room["lobby"]);
