@@ -274,9 +274,9 @@ export abstract class Walker<Fact> {
       if (one.type === 'Property' && one.computed) this.evaluate(one.key);
       const value = this.evaluate(one.type === 'Property' ? one.value : one);
       const key = one.type === 'Property' && one.kind === 'init' ? keyOf(one) : undefined;
-      // A spread or a computed key may replace the fields before it.
+      // A spread or a computed key may replace the fields before it, and `Object.assign` may replace a default.
       if (key === undefined) object.fields.clear();
-      else object.fields.set(key, { value });
+      else object.fields.set(key, { value: value?.is === 'outer' ? undefined : value });
     }
     return object;
   }
