@@ -1,8 +1,10 @@
 // Module hooks that remove the types from TypeScript. Every line keeps its number, so stack traces need no source map.
+// They wait for nothing, so they work both as synchronous and as asynchronous hooks.
 
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { createRequire, type InitializeHook, type LoadHook, type ResolveHook } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { findDroppedCode } from './dropped-code.js';
 import { report, versionOf } from './reports.js';
 
 const { transform }: typeof import('sucrase') = createRequire(import.meta.url)('sucrase');
@@ -21,11 +23,14 @@ function watch(file: string): boolean {
 
 function withoutTypes(source: string, file: string): string {
   try {
+    const dropped = findDroppedCode(source);
+    if (dropped) throw Object.assign(new Error(dropped.message), { pos: dropped.offset });
     return transform(source, { transforms: ['typescript'], disableESTransforms: true }).code;
   } catch (cause) {
-    const { message, loc } = cause as Error & { loc?: { line: number; column: number } };
+    const { message, pos } = cause as Error & { pos?: number };
+    const lines = source.slice(0, pos).split('\n');
     const error = new SyntaxError(message.replace(/ \(\d+:\d+\)$/, ''));
-    error.stack = `${error}\n    at ${file}${loc ? `:${loc.line}:${loc.column}` : ''}`;
+    error.stack = `${error}\n    at ${file}${pos === undefined ? '' : `:${lines.length}:${lines.at(-1)!.length + 1}`}`;
     throw error;
   }
 }
@@ -42,10 +47,10 @@ export const resolve: ResolveHook = (specifier, context, next) => {
   return next(found && found !== named ? pathToFileURL(found).href : specifier, context);
 };
 
-export const load: LoadHook = async (url, context, next) => {
+export const load: LoadHook = (url, context, next) => {
   if (!isUserFile(url)) return next(url, context);
   const file = fileURLToPath(url);
   watch(file);
   if (!/\.m?ts$/.test(file)) return next(url, context);
-  return { format: 'module', source: withoutTypes(await readFile(file, 'utf8'), file), shortCircuit: true };
+  return { format: 'module', source: withoutTypes(readFileSync(file, 'utf8'), file), shortCircuit: true };
 };
