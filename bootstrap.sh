@@ -397,6 +397,14 @@ install_current_python() {
   say "The lint of the Python SDK and its tests with current libraries will be skipped: micromamba is missing, or could not install them."
 }
 
+# tests/stages/sdk.sh also tests the TypeScript SDK with the newest Node.js that has long-term support.
+install_current_node() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/node version=26
+  [[ $("$prefix/bin/node" --version 2>/dev/null) != "v$version."* ]] || return 0
+  install_from_conda "$prefix" "nodejs=$version" && return 0
+  say "The tests with Node.js $version will be skipped: micromamba is missing, or could not install it."
+}
+
 # Debian 12's tshark knows too few versions of Kafka's requests. So Debian 13's is unpacked into a folder, with all its libraries.
 install_tshark() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/tshark archive
@@ -457,6 +465,7 @@ prepare() {
   if [[ $purpose == package || $purpose == roots ]] && wants_portable; then fetch_from_npm 'the portable packages' sdk_compiler; fi
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
   if [[ $purpose == test ]] && { wants sdk || wants_clients; }; then install_current_python; fi
+  if [[ $purpose == test ]] && wants sdk; then install_current_node; fi
   if [[ $purpose == test ]] && wants_clients; then
     install_rabbitmq
     install_kafka_clients

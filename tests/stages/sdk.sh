@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # Builds, checks and tests the npm package in sdk/typescript. Read by tests/stages.sh.
 
+readonly current_node=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/node/bin
+
 has_node_20() { (($(node -p 'parseInt(process.versions.node)') >= 20)); }
 
 in_sdk() { (cd sdk/typescript && "$@"); }
@@ -38,9 +40,21 @@ finds_planted_cycle() {
   ! output=$(cd "$folder" && "$biome" lint . 2>&1) && [[ $output == *noImportCycles* ]]
 }
 
+# It lints a project with the settings of `posthorn new`, and needs the built SDK for its types.
+template_finds_forgotten_await() {
+  local folder=${install_root:?}/template biome=$PWD/sdk/typescript/node_modules/.bin/biome file output
+  mkdir -p "$folder/node_modules/posthorn"
+  cp -r sdk/typescript/{dist,package.json} "$folder/node_modules/posthorn"
+  for file in cli/templates/ts/*.{ts,json}.in; do cp "$file" "$folder/$(basename "$file" .in)"; done
+  cp cli/templates/ts/gitignore.in "$folder/.gitignore"
+  (cd "$folder" && "$biome" lint --error-on-warnings) || return 1
+  echo "import { workflow } from 'posthorn'; workflow('a', async w => { w.sleep('1h'); if (w.step('b', () => 1)) return; });" >"$folder/fault.ts"
+  ! output=$(cd "$folder" && "$biome" lint 2>&1) && [[ $output == *noFloatingPromises* && $output == *noMisusedPromises* ]]
+}
+
 # test_sdk SCRIPT: runs a script of the package that prints TAP. A test that hangs must not use up the time of CI.
 test_sdk() {
-  count_node_tests "${install_root:?}/sdk-$1.log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 300 npm run --silent "$1"
+  count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 300 npm run --silent "$1"
 }
 
 stage_sdk() {
@@ -56,9 +70,16 @@ stage_sdk() {
   check 'biome finds nothing in other JavaScript' other_scripts_are_clean
   check 'biome can fail' finds_planted_fault
   check 'biome finds an import cycle' finds_planted_cycle
+  check 'the linter of a new project finds a forgotten await' template_finds_forgotten_await
   check 'the SDK has our version, and portable dependencies under permissive licences' python3 tests/checks/npm_package.py
   check 'the check of the package can fail' python3 tests/checks/npm_package.py --self-test
   test_sdk test
   npm_tools sdk/typescript/tests/ecosystem/libraries
   test_sdk test:ecosystem
+  if [[ -x $current_node/node ]]; then
+    PATH=$current_node:$PATH test_sdk test
+    PATH=$current_node:$PATH test_sdk test:ecosystem
+  else
+    skip 'the tests of the TypeScript SDK with the newest Node.js need micromamba'
+  fi
 }
