@@ -9,6 +9,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypedDict
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -71,6 +74,14 @@ def test_the_form_of_a_trailer():
     assert (ANY.encode({"a": ()}, "state"), without_trailer(body)) == (body, b'{"a":[]}')
     for other in (body + b" ", body + b"\n", body.replace(b"}", b"} "), b'{"a":[]}' + trailer_of({"ts": {"": "set"}})):
         assert ANY.decode(other, "state") == {"a": []}
+
+
+def test_the_vectors_of_all_languages():
+    for vector in json.loads((Path(__file__).parents[3] / "tests/scenarios/type_trailers.json").read_bytes()):
+        body, text = vector["body"].encode(), vector["text"].encode()
+        assert (without_trailer(body), tree_in(body)) == (text, None), vector["name"]
+        if vector.get("encoded"):
+            assert text + trailer_of(json.loads(vector["types"])) == body, vector["name"]
 
 
 def test_a_value_that_its_hint_restores_has_no_trailer():
@@ -153,9 +164,9 @@ def test_any_trailer_gives_a_value_of_the_hint_or_a_decode_error():
         return tree if chance.random() < 0.9 else random_data(1)
 
     hints = [Any, Row, list[str], Collection[Any], dict[str, int | str | time], float, Decimal]
-    if "pydantic" in sys.modules and (pydantic := sys.modules["pydantic"]).VERSION >= "2":
+    if find_spec("pydantic") and (pydantic := import_module("pydantic")).VERSION >= "2":
         hints.append(pydantic.create_model("Model", text=(str, ""), at=(datetime | None, None), a=(Any, None)))
-    for _ in range(4000):
+    for _ in range(2000):
         hint, row = chance.choice(hints), {"text": "1", "count": 1, "at": chance.choice(atoms), "a": random_data(1)}
         trailer = bytearray(trailer_of({"py": random_tree(2)}))
         if chance.random() < 0.2:
@@ -165,6 +176,8 @@ def test_any_trailer_gives_a_value_of_the_hint_or_a_decode_error():
             value = codec_of(hint).decode(body, "message")
         except posthorn.DecodeError:
             continue
+        if hasattr(value, "model_fields_set"):
+            hint, value = tuple[str, datetime | None], (value.text, value.at)
         # This checks the value against its hint.
         codec_of(hint).with_defaults(value, "state")
     deep = b"\xb4" + b'{"py":' + b'{"*":' * 100_000

@@ -21,7 +21,9 @@ _SAMPLE_COUNT = 64
 
 
 def trailer_of(types: object) -> bytes:
-    return format(int.from_bytes(b"\xb4" + dump_json(types)), "b").encode().translate(_TO_SPACES) if types else b""
+    if types is None:
+        return b""
+    return format(int.from_bytes(b"\xb4" + dump_json(types)), "b").encode().translate(_TO_SPACES)
 
 
 def without_trailer(body: bytes) -> bytes:
