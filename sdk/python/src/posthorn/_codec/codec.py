@@ -59,6 +59,8 @@ class Codec(Generic[T]):
 
     def encode_result(self, value: T, what: str) -> bytes | None:
         """A result of `None` has no body."""
+        if value is None and (self.converter.exact is NoneType or self.converter is UNTYPED):
+            return None
         body = self.encode(value, what)
         return None if body == b"null" else body
 

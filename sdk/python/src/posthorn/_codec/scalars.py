@@ -7,7 +7,7 @@ import math
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, InvalidOperation
 from enum import Enum, Flag
 from functools import cache
@@ -116,9 +116,11 @@ class Converted(Scalar):
         return self._write(value)
 
     def decode(self, data: Any) -> Any:
-        if not isinstance(data, bool):
-            with suppress(ValueError, TypeError, AttributeError, ArithmeticError):
+        try:
+            if not isinstance(data, bool):
                 return self._parse(data)
+        except (ValueError, TypeError, AttributeError, ArithmeticError):
+            pass
         raise Mismatch(f"expected {self.expected}")
 
 
@@ -221,7 +223,8 @@ def _write_timedelta(value: timedelta) -> float:
 
 def _moment_converter(cls: Any, format: str) -> Converter:
     def write(value: datetime | time) -> Any:
-        return cls.isoformat(value) if value.tzinfo is None else with_zone_mark(value, cls.isoformat(value))
+        text = cls.isoformat(value)
+        return text if value.tzinfo is None or value.tzinfo is UTC else with_zone_mark(value, text)
 
     def parse(data: Any) -> Any:
         return cls.fromisoformat(data) if type(data) is str else in_marked_zone(cls.fromisoformat(data), data)
