@@ -6,7 +6,6 @@ import pytest
 
 import posthorn
 from posthorn import allow
-from posthorn._strict import Strictness
 from posthorn._worker.options import WorkerSettings
 from posthorn._worker.service import Service
 
@@ -154,7 +153,7 @@ def test_an_expired_token_is_refused(node):
 
 def test_each_kind_of_a_manifest_has_the_token_issuers_of_its_service():
     def issuers(**options):
-        service = Service("chat", [Room, booking], WorkerSettings(options), lambda _: Strictness(True, print))
+        service = Service("chat", [Room, booking], WorkerSettings(options))
         return [kind["options"].get("tokenIssuers") for kind in service.manifest["kinds"]]
 
     assert issuers(token_issuers=("web",)) == [["web"], ["web"]]

@@ -101,7 +101,7 @@ def test_a_hook_lasts_until_the_code_ends_and_shares_its_thread(posthorn_node, f
     async def order(w) -> list:
         return await w.with_options(name="step").step(function)
 
-    thread, name = posthorn_node([order], hooks=[only("step", hook)], strict=True).call(order, "1")
+    thread, name = posthorn_node([order], hooks=[only("step", hook)]).call(order, "1")
     assert name == "anna" and events == [events[0]] * 2
     # The coroutine that a `def` returns runs on the event loop.
     assert (thread == events[0][0]) == (function in (blocking, awaiting))

@@ -39,7 +39,7 @@ class Contact:
 
 @contextmanager
 def in_the_past():
-    token = is_past.set(lambda: True)
+    token = is_past.set(lambda _: True)
     try:
         yield
     finally:
@@ -388,6 +388,10 @@ class Cart:
         self.lines["a"] = self.lines["b"] = line = self.lines["a"]
         line.count += 10
 
+    def change_under_two_keys(self) -> None:
+        self.lines["a"] = self.lines["b"] = line = Stamped()
+        line.count += 10
+
     def change_and_delete(self) -> None:
         line = self.lines["a"]
         del self.lines["a"]
@@ -413,6 +417,7 @@ class Cart:
         (Cart.change_after_the_assignment, {"a": 10}),
         (Cart.change_one_of_many, {"0": 12}),
         (Cart.change_and_copy, {"a": 11, "b": 11}),
+        (Cart.change_under_two_keys, {"a": 10, "b": 10}),
         (Cart.change_and_delete, {"a": None}),
         (Cart.change_and_replace, {"a": 5}),
     ],

@@ -78,7 +78,7 @@ def test_the_migration_keeps_the_other_fields(posthorn_node):
         def add(self) -> None:
             self.cents += 1
 
-    node = posthorn_node([Old], strict=True)
+    node = posthorn_node([Old])
     node.call(Old.place, "1")
     node.deploy([New], release="2")
     node.call(New.add, "1")
@@ -97,7 +97,7 @@ def test_the_guard_adds_a_step_only_to_new_runs(posthorn_node):
         return posthorn.workflow("flow")(names["flow"])
 
     old, new = release("pass"), release(cell_of("docs/services/workflow-changes.md", "if w.version"))
-    node = posthorn_node([old], strict=True)
+    node = posthorn_node([old])
     run = node.start(old, "old")
     node.deploy([new], release="2")
     node.call(new, "new")

@@ -94,7 +94,7 @@ async def poll(w) -> list[str]:
 
 
 def test_each_signal_and_update_has_its_own_user_through_replays(posthorn_node):
-    node = posthorn_node([poll], strict=True)
+    node = posthorn_node([poll])
 
     def run_of(user):
         return node.as_user(user).run(poll, "1")
@@ -111,7 +111,7 @@ def test_each_signal_and_update_has_its_own_user_through_replays(posthorn_node):
     run_of("gus").signal(sign_off)
     assert asked.result() == "ben"
     assert run.result() == ["started by anna", "yes from dan", "no from finn", "signed by gus and eva"]
-    report = posthorn.check_runs([poll], io.StringIO(run.export()), strict=True)
+    report = posthorn.check_runs([poll], io.StringIO(run.export()))
     assert (report.passed, report.passed_count) == (True, 1), str(report)
 
 

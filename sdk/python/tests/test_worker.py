@@ -115,11 +115,11 @@ async def test_the_time_of_a_turn_is_that_of_its_start(script):
 
 @scripted
 async def test_each_connection_gets_the_warnings(script):
-    script.worker.warn("a", "unsafe")
+    script.worker.warn("a", "stalled", "stalled_run")
     assert await script.names(1) == ["warning"]
     for _ in range(2):
         script.worker.receive({"t": "welcome", "bodyMax": 10_000})
-        assert script.items.get_nowait().items() >= {"t": "warning", "kind": "a", "text": "unsafe"}.items()
+        assert script.items.get_nowait() == {"t": "warning", "kind": "a", "text": "stalled", "problem": "stalled_run"}
 
 
 @scripted

@@ -47,16 +47,7 @@ class Map(Generic[V]):
     def __setitem__(self, key: str, value: V) -> None:
         body = self._codec.encode(value, self._what)
         self._turn.record("put", body, map=self._name, key=_check_key(key))
-        writes = self._writes
-        writes.entries[key] = body
-        earlier = writes.held.pop(key, None)
-        if is_mutable(value):
-            # A loop may fill one object again and again, so an assigned object belongs only to its last key.
-            if (last := writes.assigned.get(id(value))) in writes.held and writes.held[last][0] is value:
-                del writes.held[last]
-            if last or earlier is None or earlier[0] is not value:
-                writes.assigned[id(value)] = key
-            writes.held[key] = value, body
+        self._writes.assign(key, value, body)
 
     def __delitem__(self, key: str) -> None:
         """Does nothing if the key is missing."""
@@ -162,7 +153,6 @@ class Map(Generic[V]):
                     "the turn has read more than 64 MiB of values from its maps, which it must keep to store their "
                     "changes: read them in a query, or page by page in several turns"
                 )
-            writes.assigned.pop(id(value), None)
             writes.held[key] = value, body
         return value
 

@@ -6,6 +6,7 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from .._codec.parts import is_mutable
 from .._scope import running
 from .._source_lines import line_of_function, with_line
 from .._user import User, parse_user
@@ -31,13 +32,29 @@ class MapWrites:
     """In `entries`, a deleted key has the value `None`.
 
     `held` has the mutable values that the handler has read or assigned, each with the body that the map has for it.
-    `assigned` has the last key of each one that it has only assigned, by its `id`.
+    `assigned` finds each assigned one by its `id`, with its last body and its keys.
     """
 
     entries: dict[str, bytes | None] = field(default_factory=dict)
     held: dict[str, tuple[object, bytes]] = field(default_factory=dict)
-    assigned: dict[int, str] = field(default_factory=dict)
+    assigned: dict[int, tuple[object, bytes, set[str]]] = field(default_factory=dict)
     is_cleared: bool = False
+
+    def assign(self, key: str, value: object, body: bytes) -> None:
+        self.entries[key] = body
+        earlier, _ = self.held.pop(key, (None, b""))
+        if not is_mutable(value):
+            return
+        _, last_body, keys = self.assigned.get(id(value)) or (value, body, set())
+        is_read = earlier is value and key not in keys
+        # A loop may fill one object again for each key. The earlier keys then keep what they were given.
+        while keys and body != last_body:
+            if (other := keys.pop()) in self.held and self.held[other][0] is value:
+                del self.held[other]
+        if not is_read:
+            keys.add(key)
+        self.assigned[id(value)] = value, body, keys
+        self.held[key] = value, body
 
 
 class Recorder:
