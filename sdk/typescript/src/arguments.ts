@@ -23,6 +23,11 @@ export function checkInteger(value: number, what: string, min = 1): number {
   throw new RangeError(`${what} must be an integer of at least ${min}, but is ${value}`);
 }
 
+/** The option states a fact, and does nothing. */
+export function checkStrictOption(strict: unknown): void {
+  if (strict !== undefined && strict !== true) throw new TypeError('every service is strict: remove the option');
+}
+
 /** Throws if an option is left after the known ones were taken out. */
 export function checkNoOthers(others: object, owner: string): void {
   for (const name in others) throw new TypeError(`${owner} has no option '${name}'`);

@@ -54,7 +54,7 @@ function headOf({ code, data, ...others }: Partial<ErrorDetail>): string | undef
 
 function asciiJson(data: unknown): string {
   const json = JSON.stringify(data);
-  if (!comesBackEqual(data, false)) throw new TypeError("'data' is not plain data");
+  if (!comesBackEqual(data)) throw new TypeError("'data' is not plain data");
   if (json.replaceAll('\\\\', '').includes('\\ud')) throw new TypeError("'data' contains half of a surrogate pair");
   const ascii = json.replace(/[^ -{}~]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
   if (ascii.length <= dataSizeMax) return ascii;

@@ -1,32 +1,36 @@
-// Finds numbers in JSON that have more digits than a JavaScript number holds. Other languages write them.
+// Reads the integers in JSON that a JavaScript number would round, such as the ids that other languages write.
 
-/** Every number of up to 15 digits survives. */
-const longNumber = /[\d.]{16}/;
-const tokens = /\\.|"|\d[\d.eE+-]*/g;
-const precisionMax = 100;
+import { digitsMax } from './value-types.js';
 
-/** `json` must be valid. */
-export function losesDigits(json: string): boolean {
-  if (!longNumber.test(json)) return false;
-  let isInString = false;
-  for (const [token] of json.matchAll(tokens)) {
-    if (token === '"') isInString = !isInString;
-    else if (!isInString && token.length > 15 && !isExact(token)) return true;
+type Container = Record<string, unknown>;
+
+/** Every integer of up to 15 digits survives. */
+const longNumber = /\d{16}/;
+const tokens = /\\.|"|-?\d[\d.eE+-]*/g;
+const longInteger = new RegExp(`^-?\\d{16,${digitsMax}}$`);
+
+/** Like `JSON.parse`, but returns a bigint for each integer whose number would have other digits. */
+export function parseExactly(json: string): unknown {
+  const root = { value: JSON.parse(json) };
+  const quoted = quoteLongIntegers(json);
+  if (quoted === json) return root.value;
+  // Node.js 20 does not show a reviver the text of a number. The loop also visits the pairs that it adds.
+  const pairs: [Container, Container][] = [[root, { value: JSON.parse(quoted) }]];
+  for (const [rounded, exact] of pairs) {
+    for (const [key, part] of Object.entries(rounded)) {
+      if (typeof part === 'object' && part !== null) pairs.push([part as Container, exact[key] as Container]);
+      else if (part !== exact[key]) rounded[key] = BigInt(exact[key] as string);
+    }
   }
-  return false;
+  return root.value;
 }
 
-/** A sender may write a double with the fewest digits, or rounded to a fixed number of them, as in 0.10000000000000001. */
-function isExact(literal: string): boolean {
-  const value = Number(literal);
-  const digits = digitsOf(literal);
-  if (digits === digitsOf(String(value))) return true;
-  return digits.length <= precisionMax && digits === digitsOf(value.toPrecision(digits.length));
-}
-
-function digitsOf(literal: string): string {
-  const digits = literal.split(/e/i, 1)[0]!.replace('.', '');
-  let end = digits.length;
-  while (digits[end - 1] === '0') end--;
-  return digits.slice(0, end).replace(/^0+/, '');
+/** Returns the same text if `JSON.parse` rounds no integer of it. */
+export function quoteLongIntegers(json: string): string {
+  if (!longNumber.test(json)) return json;
+  let isInString = false;
+  return json.replace(tokens, token => {
+    if (token === '"') isInString = !isInString;
+    return !isInString && longInteger.test(token) && String(Number(token)) !== token ? `"${token}"` : token;
+  });
 }

@@ -60,7 +60,7 @@ export {
 } from './errors.js';
 export { remote } from './handles.js';
 export type { Hook, HookInfo, HookOptions } from './hooks.js';
-export type { Stored } from './json.js';
+export type { JsonOf, Stored } from './json.js';
 export type { LineSource } from './json-lines.js';
 export type { Kind, KindOptions } from './kind.js';
 export { type Output, type OutputOptions, output } from './output.js';

@@ -7,7 +7,6 @@ import { addressOf, stub } from './handles.js';
 import { messageJson, type Stored } from './json.js';
 import { consumerTolerance, toleranceOf } from './receivers.js';
 import type { Schema } from './schema.js';
-import type { Site } from './strict.js';
 
 /**
  * A kind of actors or runs, as its callers see it.
@@ -84,22 +83,22 @@ export function sender<T>(
   });
 }
 
-/** A handler or workflow needs no `site`. */
+/** `isUntyped` is for a message that the node stores without its type trailer. */
 export function outgoing(
   to: string,
   type: string | { name: string; schema?: Schema | undefined },
   message: unknown,
-  site?: Site,
+  isUntyped = false,
 ): Outgoing {
   checkString(to, 'the receiver');
   const name = checkString(typeof type === 'object' ? type.name : type, 'the type of a message');
+  if (!to.includes('/')) return { to, type: name, body: consumerJson(message) };
   const tolerance = toleranceOf(to, name, typeof type === 'object' ? type.schema : undefined);
-  const isForQueue = tolerance === consumerTolerance;
-  return { to, type: name, body: isForQueue ? consumerJson(message, site) : messageJson(message, site, tolerance) };
+  return { to, type: name, body: messageJson(message, { tolerance, isUntyped }) };
 }
 
-function consumerJson(message: unknown, site: Site | undefined): string {
-  return message === undefined ? '{}' : messageJson(message, site, consumerTolerance);
+function consumerJson(message: unknown): string {
+  return message === undefined ? '{}' : messageJson(message, { tolerance: consumerTolerance, isUntyped: true });
 }
 
 export interface PublishOptions {
@@ -113,12 +112,11 @@ export function publication(
   routingKey: string,
   message: unknown,
   type: string | undefined,
-  site?: Site,
 ) {
   return {
     exchange: checkString(exchange, 'the exchange'),
     routingKey: checkString(routingKey, 'the routing key'),
     type: type === undefined ? undefined : checkString(type, 'the type of a message'),
-    body: consumerJson(message, site),
+    body: consumerJson(message),
   };
 }

@@ -1,9 +1,8 @@
 import { checkInteger, checkNoOthers, checkString } from './arguments.js';
 import { type Duration, timeLimit } from './duration.js';
 import { Rejection } from './errors.js';
-import { portableJson } from './json.js';
+import { toJson } from './json.js';
 import { jsonSchemaOf, type Schema, validateNow } from './schema.js';
-import type { Site } from './strict.js';
 import { checkSize } from './wire/items.js';
 
 export interface OutputOptions<Value = unknown, Input = Value> {
@@ -69,15 +68,15 @@ export class DeclaredOutputs {
   }
 
   /** Is like `encodeOutputValue`, but uses the kind's own definition of the output. */
-  encode(output: Output, value: unknown, site?: Site): string {
+  encode(output: Output, value: unknown): string {
     const declared = this.#byName.get(nameOfOutput(output));
     if (!declared) throw new TypeError(`the kind '${this.kind}' has no output '${output.name}': list it in 'outputs'`);
-    return encodeOutputValue(declared, value, site);
+    return encodeOutputValue(declared, value);
   }
 }
 
 /** Returns the JSON that the node stores. Throws if the value is invalid. */
-export function encodeOutputValue(output: Output, value: unknown, site?: Site): string {
+export function encodeOutputValue(output: Output, value: unknown): string {
   const noun = `value of the output '${nameOfOutput(output)}'`;
   const what = `the ${noun}`;
   let valid: unknown;
@@ -87,7 +86,7 @@ export function encodeOutputValue(output: Output, value: unknown, site?: Site): 
     // The mistake is in this program. A rejection would blame the caller, or fail the run.
     throw error instanceof Rejection ? new TypeError(error.message) : error;
   }
-  const json = checkSize(portableJson(valid, what, site), valueSizeMax, what);
+  const json = checkSize(toJson(valid, what), valueSizeMax, what);
   if (isTooDeep(json)) throw new RangeError(`${what} has more than ${valueDepthMax} levels`);
   return json;
 }

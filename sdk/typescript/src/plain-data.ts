@@ -24,20 +24,19 @@ export function isDate(value: unknown): value is Date {
 
 /**
  * Returns true if the value comes back equal. An `undefined` field equals a missing one, and -0 equals 0.
- * Symbol keys and named properties of arrays are slow to find, so they count only if `isThorough`.
  * `JSON.stringify` must have accepted the value, so that it has no cycle and its depth is bounded.
  */
-export function comesBackEqual(value: unknown, isThorough: boolean): boolean {
+export function comesBackEqual(value: unknown): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
   if (typeof value === 'number') return Number.isFinite(value);
-  if (!isPlain(value) || typeof value.toJSON === 'function' || (isThorough && hasHiddenKeys(value))) return false;
+  if (!isPlain(value) || typeof value.toJSON === 'function' || hasHiddenKeys(value)) return false;
   if (Array.isArray(value)) {
-    for (let index = 0; index < value.length; index++) if (!comesBackEqual(value[index], isThorough)) return false;
+    for (let index = 0; index < value.length; index++) if (!comesBackEqual(value[index])) return false;
     return true;
   }
   for (const key in value) {
     const field = value[key];
-    if (field !== undefined && !comesBackEqual(field, isThorough)) return false;
+    if (field !== undefined && !comesBackEqual(field)) return false;
   }
   return true;
 }
@@ -54,7 +53,7 @@ export function findChange(
   const isArray = Array.isArray(value);
   for (const key of isArray ? value.keys() : Object.keys(value)) {
     const part = value[key];
-    if ((part === undefined && !isArray) || comesBackEqual(part, true)) continue;
+    if ((part === undefined && !isArray) || comesBackEqual(part)) continue;
     const found = findChange(part, accepts, [...path, key]);
     if (found) return found;
   }
@@ -68,10 +67,13 @@ export function hasGetter(value: unknown): boolean {
   return fields.some(field => field.enumerable && (field.get || hasGetter(field.value)));
 }
 
-/** Returns true if `part` is `value`, or is inside of it. */
-export function contains(value: unknown, part: object): boolean {
-  if (value === part) return true;
-  return isPlain(value) && typeof value.toJSON !== 'function' && Object.values(value).some(one => contains(one, part));
+/** Returns the value and all objects inside of it. */
+export function objectsIn(value: object): Set<object> {
+  const objects = new Set([value]);
+  // The loop also visits the objects that it adds.
+  for (const one of objects)
+    if (isPlain(one)) for (const part of Object.values(one)) if (typeof part === 'object' && part) objects.add(part);
+  return objects;
 }
 
 function changeOf(value: unknown): Change | undefined {
@@ -82,6 +84,7 @@ function changeOf(value: unknown): Change | undefined {
   if (typeof value === 'number' && !Number.isFinite(value))
     return { what: 'a number that is not finite', advice: 'use null' };
   if (typeof value !== 'object' || value === null) return undefined;
+  if (isDate(value) && Number.isNaN(+value)) return { what: 'an invalid Date', advice: 'use null' };
   if (isDate(value)) return { what: 'a Date', advice: 'convert it with getTime() or toISOString()' };
   if (Object.prototype.toString.call(value) === '[object Uint8Array]')
     return { what: 'bytes', advice: 'convert them to a string, or with Array.from()' };

@@ -2,11 +2,8 @@
 
 import { isDeepStrictEqual, types } from 'node:util';
 import { sharedByCopies } from './copies.js';
-import type { Path } from './plain-data.js';
+import { fromJson, type Tolerance } from './json-text.js';
 import { type Schema, trySchema } from './schema.js';
-
-/** Returns a test for the parts of an encoded value that may change. It is called only if one does. */
-export type Tolerance = (json: string) => (part: unknown, path: Path) => boolean;
 
 /** For each kind that this process has defined, the schemas of its messages by their types. */
 export const definedKinds = sharedByCopies('kinds', () => new Map<string, (type: string) => Schema | undefined>());
@@ -16,15 +13,14 @@ export const consumerTolerance: Tolerance = () => part =>
   isPortable(part) ||
   (types.isDate(part) ? !Number.isNaN(part.getTime()) : typeof (part as { toJSON?: unknown })?.toJSON === 'function');
 
-/** `given` is the schema of a signal or an update. */
+/** Accepts the parts that the receiver's schema restores. `given` is the schema of a signal or an update. */
 export function toleranceOf(to: string, type: string, given: Schema | undefined): Tolerance {
-  if (!to.includes('/')) return consumerTolerance;
-  return json => {
+  return body => {
     const schemaOf = definedKinds.get(to.split('/', 1)[0]!);
     const schema = given ?? schemaOf?.(type);
     // A kind that is defined elsewhere may be in a language that has 64-bit integers and bytes.
     if (!schema) return part => !schemaOf && isPortable(part);
-    const arrived = trySchema(schema, JSON.parse(json));
+    const arrived = trySchema(schema, fromJson(body)) ?? trySchema(schema, JSON.parse(body));
     // An invalid message is rejected anyway, and an asynchronous schema cannot be asked here.
     if (!arrived) return () => true;
     return (part, path) => isDeepStrictEqual(part, path.reduce(fieldOf, arrived.value));

@@ -1,5 +1,7 @@
-import { handled, reject } from './errors.js';
+import { DetailedError, handled, reject } from './errors.js';
+import { fromExactJson } from './json-text.js';
 import { copyDefaults, hasNestedDefault } from './schema-defaults.js';
+import { withoutTrailer } from './type-trailer.js';
 
 /** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -15,7 +17,7 @@ export type InputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>
 export type OutputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
 
 type Describe = (options: { target: 'draft-2020-12' }) => Record<string, unknown>;
-type Validation<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+type Validation<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[]; readonly cause?: unknown };
 
 interface Issue {
   readonly message: string;
@@ -23,20 +25,27 @@ interface Issue {
 }
 
 const listedIssuesMax = 10;
+const asynchronous = new WeakSet<Schema>();
 const sharing = new WeakMap<Schema, boolean>();
 
-/** Returns the schema's output, or a promise of it. Throws a `Rejection` if the value is invalid. */
-export function validate(schema: Schema | undefined, value: unknown, what: string): unknown {
+/**
+ * Returns the schema's output, or a promise of it. Throws a `Rejection` if the value is invalid.
+ * `body` is the value as it was sent. A schema that rejects its restored types gets their forms in JSON.
+ */
+export function validate(schema: Schema | undefined, value: unknown, what: string, body?: string): unknown {
   if (!schema) return value;
-  const result = schema['~standard'].validate(value);
-  const finish = (done: Validation<unknown>) =>
-    mayShareDefault(schema) ? copyDefaults(outputOf(done, what), value) : outputOf(done, what);
+  const finish = (done: Validation<unknown>) => {
+    const json = done.issues && body && withoutTrailer(body);
+    if (json && json !== body) return validate(schema, fromExactJson(json), what);
+    return mayShareDefault(schema) ? copyDefaults(outputOf(done, what), value) : outputOf(done, what);
+  };
+  const result = apply(schema, value);
   return result instanceof Promise ? result.then(finish) : finish(result);
 }
 
 /** Like `validate`, for workflows, which can wait only for steps. */
-export function validateNow(schema: Schema | undefined, value: unknown, what: string): unknown {
-  const output = validate(schema, value, what);
+export function validateNow(schema: Schema | undefined, value: unknown, what: string, body?: string): unknown {
+  const output = validate(schema, value, what, body);
   if (!(output instanceof Promise)) return output;
   handled(output);
   throw new TypeError(`the schema of the ${what} is asynchronous, which a workflow cannot replay`);
@@ -57,7 +66,7 @@ export function trySchema(schema: Schema, value: unknown): { readonly value: unk
 /** Returns the required fields that the object lacks. There are none if the schema has any other objection. */
 export function lackingFields(schema: Schema, value: unknown): string[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
-  const result = schema['~standard'].validate(value);
+  const result = apply(schema, value);
   const paths = result instanceof Promise ? [] : (result.issues ?? []).map(keysOf);
   return paths.every(path => path.length === 1 && !(path[0]! in value)) ? [...new Set(paths.flat())] : [];
 }
@@ -70,6 +79,28 @@ export function jsonSchemaOf(schema: Schema | undefined, side: 'input' | 'output
     // Libraries throw for types that JSON Schema cannot express. Such messages are still validated.
     return undefined;
   }
+}
+
+/** A transform that throws makes the value invalid. An asynchronous one may have failed for another reason. */
+function apply(schema: Schema, value: unknown): Validation<unknown> | Promise<Validation<unknown>> {
+  try {
+    const result = schema['~standard'].validate(value);
+    return result instanceof Promise ? checkZodException(schema, value, handled(result)) : result;
+  } catch (cause) {
+    if (cause instanceof DetailedError) throw cause;
+    return { issues: [{ message: `its schema threw ${cause}` }], cause };
+  }
+}
+
+/** Zod returns a promise both for an asynchronous schema and after an exception. This throws that exception. */
+function checkZodException<T>(schema: Schema & { safeParse?(value: unknown): unknown }, value: unknown, result: T): T {
+  try {
+    if (!asynchronous.has(schema)) schema.safeParse?.(value);
+  } catch (error) {
+    if (!/during synchronous parse/.test(String(error))) throw error;
+    asynchronous.add(schema);
+  }
+  return result;
 }
 
 /** Returns true if the JSON Schema has a default that contains an object or an array, or if making it fails. */
@@ -85,7 +116,8 @@ function mayShareDefault(schema: Schema): boolean {
 
 function outputOf(result: Validation<unknown>, what: string): unknown {
   if (!result.issues) return result.value;
-  throw reject(`invalid ${what}: ${result.issues.slice(0, listedIssuesMax).map(issueText).join('; ')}`);
+  const issues = result.issues.slice(0, listedIssuesMax).map(issueText);
+  throw reject(`invalid ${what}: ${issues.join('; ')}`, { cause: result.cause });
 }
 
 function keysOf({ path = [] }: Issue): string[] {

@@ -2,12 +2,13 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { sharedByCopies } from './copies.js';
-import type { Site } from './strict.js';
 
-export interface Scope extends Site {
+export interface Scope {
   readonly of: 'turn' | 'query' | 'workflow';
   readonly isOpen: boolean;
   readonly traceparent?: string;
+  /** Is called for a value that would come back changed. Returns true to convert it instead of throwing. */
+  acceptsChange?(text: string): boolean;
 }
 
 const scopes = sharedByCopies('scopes', () => ({

@@ -28,7 +28,7 @@ export class App extends Client {
   #keepsClient = false;
 
   constructor(worker: Worker, transport: Transport, options: ClientOptions, handleSignals: boolean) {
-    super(new Calls(transport, options, realEnvironment, true), options, realEnvironment, worker);
+    super(new Calls(transport, options, realEnvironment, true), options);
     const unregister = handleSignals
       ? drainOnSignal({ timeout: worker.drainTimeout, drain: (timeout, exits) => this.#drain(timeout, exits) })
       : undefined;
@@ -76,7 +76,7 @@ export async function serve(service: string, kinds: readonly Kind[], options: Se
   const { handleSignals = true, strict, hooks, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
   if (process.env[checkVariable])
-    return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks }, worker.strict);
+    return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks });
   const refusals = checkCode(kinds, options.log ?? logToStderr);
   if (refusals.size > 0) throw new TypeError([...refusals.values()].join('\n'));
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.

@@ -1,6 +1,8 @@
-import { type Log, logToStderr } from './log.js';
-import { isStrict, type Strictness } from './strict.js';
+import type { Log } from './log.js';
 import type { Item } from './wire/items.js';
+
+/** The problems that a worker may report to the node. */
+export type WarningProblem = 'unread_signal' | 'stalled_run';
 
 const countMax = 256;
 const textSizeMax = 2000;
@@ -12,11 +14,11 @@ export class Warnings {
 
   constructor(private readonly log: Log) {}
 
-  add(kind: string, fullText: string): void {
+  add(kind: string, fullText: string, problem: WarningProblem): void {
     const text = fullText.slice(0, textSizeMax);
     const line = `warning for '${kind}': ${text}`;
     if (this.#items.size === countMax || this.#items.has(line)) return;
-    const item = { t: 'warning', kind, text };
+    const item = { t: 'warning', kind, text, problem };
     this.#items.set(line, item);
     this.log(line);
     if (this.#items.size === countMax) this.log(`there are ${countMax} different warnings, and no more are reported`);
@@ -28,10 +30,4 @@ export class Warnings {
     this.#send = send;
     for (const item of this.#items.values()) send(item);
   }
-}
-
-/** Returns the strictness of a client that has no worker, and so can only log its warnings. */
-export function clientStrictness(options: { strict?: boolean; log?: Log }): Strictness {
-  const warnings = new Warnings(options.log ?? logToStderr);
-  return { strict: isStrict(options), warn: (kind, text) => warnings.add(kind, text) };
 }

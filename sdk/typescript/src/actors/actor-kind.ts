@@ -7,7 +7,6 @@ import { DeclaredOutputs } from '../output.js';
 import { definedKinds } from '../receivers.js';
 import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
-import type { Site } from '../strict.js';
 import type { ActorDefinition, ActorOptions } from './actor-types.js';
 import { DeclaredFields } from './declared-fields.js';
 import { indexOfList } from './lists.js';
@@ -31,8 +30,6 @@ export interface Handler {
   readonly schema: Schema | undefined;
   /** It is `async`, or has returned a promise before. */
   awaits: boolean;
-  /** The number of its turns in this process, if the service is strict. */
-  turnCount: number;
 }
 
 /** A state that the kind's code has accepted. */
@@ -116,16 +113,16 @@ export class ActorKind {
   }
 
   /** Runs the migrations, indexes and lists on a state that this code may not have written. Throws if it is unusable. */
-  check(given: string, version: number, site: Site): CheckedState {
+  check(given: string, version: number): CheckedState {
     if (!/^\s*\{/.test(given)) throw new TypeError('the state must be an object');
-    const { state, cleared, lost } = this.state.examine(given, version, site);
+    const { state, cleared, lost } = this.state.examine(given, version);
     const { indexes: ofIndexes = {}, lists = {} } = this[definedBy][1] as Definition;
     this.#declared ??= new DeclaredFields(this.state.given, [
       ...[...this.messages.values(), ...this.queries.values(), ...this.replies.values()].map(({ code }) => code),
       ...Object.values({ ...ofIndexes, ...lists }),
     ]);
     const ignored = this.#declared.ignoredIn(state);
-    const json = this.state.stringify(state, cleared, site);
+    const json = this.state.stringify(state, cleared);
     const indexes = this.indexValues(json);
     for (const name in ofIndexes)
       checkText(indexes![name] ?? '', `the value of the index '${name}'`, indexValueSizeMax);
@@ -172,7 +169,7 @@ function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<st
       if (type === 'then' || type === 'toJSON') throw new TypeError(`a handler cannot have the name '${type}'`);
       if (schema && !schema['~standard'])
         throw new TypeError(`the schema of '${type}' does not implement Standard Schema`);
-      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code), turnCount: 0 }];
+      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code) }];
     }),
   );
 }

@@ -1,28 +1,23 @@
-import { losesDigits } from '../exact-numbers.js';
-import { validate } from '../schema.js';
+import { toJson } from '../json.js';
+import { fromExactJson, isPlainJson } from '../json-text.js';
 import { runInScope } from '../scope.js';
 import { describeError } from '../source-lines.js';
-import { refuseOrWarn, type Site, warnAt } from '../strict.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import { resultOfError } from '../worker/failures.js';
 import type { Task } from '../worker/task.js';
+import { hasPromiseHooks, promiseHooks } from '../workflows/promise-hooks.js';
 import type { ActorKind, Handler } from './actor-kind.js';
 import { ignoredMax } from './declared-fields.js';
-import { LateChanges } from './late-changes.js';
 import { handlerOfAsk, inputOf } from './messages.js';
 import { TurnRecorder } from './turn-recorder.js';
 
+const seesPromises = hasPromiseHooks();
 const lossTexts = { dropped: 'a migration drops it', undefined: 'a migration makes it undefined' };
 
-const emptyState =
-  '`turn.state = {}` brings the defaults back, and a strict service keeps them cleared: assign the fields';
-const roundedNumber = 'the state contains a number that JavaScript would round: write it as a string';
 const unawaitedRead =
   'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
-
-/** A strict service watches the first turns of each handler for late changes, and then one in this many. */
-const watchedFirst = 16;
-const watchedStride = 1009;
+const unawaitedWork =
+  'the handler has returned before its async work has ended: make it async and await that work, with `for … of` in place of `forEach`';
 
 /** Runs a task of the sort `turns`, `query` or `index`. */
 export class ActorTask {
@@ -35,7 +30,6 @@ export class ActorTask {
   constructor(
     private readonly kind: ActorKind,
     private readonly task: Task<TurnsItem>,
-    private readonly checksAllTurns: boolean,
   ) {
     this.#state = textAt(task.item, task.item.state) || undefined;
     this.#version = task.item.version ?? 0;
@@ -54,16 +48,13 @@ export class ActorTask {
       try {
         const query = message.answers === undefined ? kind.queries.get(message.type) : undefined;
         handler = query ?? this.#handlerOf(message);
-        const site = task.siteOf(handler.code);
-        let input = validate(handler.schema, inputOf(task.item, message, handler, site), 'message');
+        let input = inputOf(task.item, message, handler, 'message');
         if (input instanceof Promise) input = await input;
-        const { state, cleared } = kind.state.parse(this.#state, this.#version, site);
-        turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at), handler.code);
-        const late = !query && this.#isWatched(handler) ? new LateChanges(state) : undefined;
+        const { state, cleared } = kind.state.parse(this.#state, this.#version);
+        turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at));
         let result = this.#runHandler(message, handler, turn, input);
         if (isThenable(result)) result = await result;
-        if (!task.isAborted) this.#succeed(turn, result, cleared, site);
-        if (late && turn.hasSucceeded) late.watch(turn);
+        if (!task.isAborted) this.#succeed(turn, result, cleared);
       } catch (error) {
         if (!task.isAborted) this.#fail(at, error, handler, turn);
       } finally {
@@ -82,11 +73,6 @@ export class ActorTask {
     return isolate(() => hooks.around(info, code));
   }
 
-  #isWatched(handler: Handler): boolean {
-    if (this.checksAllTurns) return true;
-    return this.task.host.strict && (++handler.turnCount <= watchedFirst || handler.turnCount % watchedStride === 0);
-  }
-
   /** The earlier turns of a batch take time. */
   #timeOfTurn(at: number): number {
     const { item, host } = this.task;
@@ -101,30 +87,26 @@ export class ActorTask {
     return handler;
   }
 
-  #succeed(turn: TurnRecorder, result: unknown, cleared: readonly string[], site: Site): void {
-    const { at, bodies, effects } = turn;
-    if (this.task.waitsForNode) refuseOrWarn(site, unawaitedRead);
+  #succeed(turn: TurnRecorder, result: unknown, cleared: readonly string[]): void {
+    const { at, bodies } = turn;
+    if (this.task.waitsForNode) throw new TypeError(unawaitedRead);
     const reply = bodies.add(turn.replyOf(result), 'the result');
     const end = at === this.#messages.length - 1 || turn.has('unstash') || turn.has('forget');
     if (turn.of === 'query') {
       this.task.result({ at, verdict: 'done', reply, readsUser: turn.hasReadUser || undefined, b: bodies.all }, end);
       return;
     }
-    const json = this.kind.state.stringify(turn.state, turn.resetsState ? undefined : cleared, site);
-    if (turn.resetsState && this.kind.state.hasDefaults) warnAt(site, emptyState);
-    turn.checkMapCopies();
-    turn.checkWritesAfterForget();
-    this.#sendState(at, json, bodies, end, reply, effects);
-    turn.hasSucceeded = true;
+    const json = this.kind.state.stringify(turn.state, cleared);
+    turn.finish();
+    this.#sendState(at, json, bodies, end, reply, turn.effects);
   }
 
   #refresh(): void {
     const format = this.kind.state;
     try {
       const isCurrent = this.#state === undefined || this.#version === format.version;
-      const site = this.task.siteOf(this.kind.definedAt);
-      const parsed = isCurrent ? undefined : format.parse(this.#state, this.#version, site);
-      const state = parsed ? format.stringify(parsed.state, parsed.cleared, site) : this.#state;
+      const parsed = isCurrent ? undefined : format.parse(this.#state, this.#version);
+      const state = parsed ? format.stringify(parsed.state, parsed.cleared) : this.#state;
       this.#sendState(0, state, new Bodies(this.task.bodyMax), true);
     } catch (error) {
       this.#fail(0, error);
@@ -135,14 +117,15 @@ export class ActorTask {
   #check(): void {
     const { kind, task } = this;
     try {
-      const given = this.#state ?? '';
-      const { json, indexes, lost, ignored: unread } = kind.check(given, this.#version, task.siteOf(kind.definedAt));
+      const text = this.#state ?? '';
+      // A turn does not look for long integers in its state, so the import writes them as bigints.
+      const given = isPlainJson(text) ? text : toJson(fromExactJson(text), 'the state', { isStored: true });
+      const { json, indexes, lost, ignored: unread } = kind.check(given, this.#version);
       // The node prints these texts, and lets the importer allow them.
       const ignored = [...lost.map(({ field, cause }) => `${field} (${lossTexts[cause]})`), ...unread].slice(
         0,
         ignoredMax,
       );
-      if (losesDigits(given)) throw new RangeError(roundedNumber);
       const bodies = new Bodies(task.bodyMax);
       const state = bodies.add(json, 'the state');
       const { version } = kind.state;
@@ -177,10 +160,20 @@ export class ActorTask {
 
 function invoke(handler: Handler, turn: TurnRecorder, input: unknown): unknown {
   const { code, owner, awaits } = handler;
-  const result = runInScope(turn, awaits, () =>
-    turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
-  );
+  // A handler that returns no promise has awaited nothing. So each `await` or `then` in it goes on after the turn.
+  let leavesWork = false;
+  const onPromise = (_: unknown, parent: unknown) => (leavesWork ||= parent !== undefined);
+  const stop = !awaits && turn.of === 'turn' && seesPromises ? promiseHooks.onInit(onPromise) : undefined;
+  let result: unknown;
+  try {
+    result = runInScope(turn, awaits, () =>
+      turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
+    );
+  } finally {
+    stop?.();
+  }
   handler.awaits ||= isThenable(result);
+  if (leavesWork && !handler.awaits) throw new TypeError(unawaitedWork);
   return result;
 }
 

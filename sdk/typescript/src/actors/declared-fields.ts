@@ -1,6 +1,7 @@
 // Types do not exist at run time, so the initial state stands for the type of a kind's states.
 
 import { isPlain } from '../plain-data.js';
+import { typeNameOf } from '../value-types.js';
 
 type Fields = Record<string, unknown>;
 
@@ -45,9 +46,11 @@ export class DeclaredFields {
   }
 }
 
-/** Returns undefined for a value that does not show its field's type in JSON, such as null or a Date. */
+/** Returns undefined for a value that does not show its field's type, such as null. */
 function typeOf(value: unknown): string | undefined {
   if (Array.isArray(value)) return 'an array';
-  if (isPlain(value)) return typeof value.toJSON === 'function' ? undefined : 'an object';
+  if (isPlain(value)) return 'an object';
+  if (ArrayBuffer.isView(value)) return 'bytes';
+  if (value !== undefined && typeNameOf(value)) return `a ${typeNameOf(value)}`;
   return ['string', 'number', 'boolean'].includes(typeof value) ? `a ${typeof value}` : undefined;
 }

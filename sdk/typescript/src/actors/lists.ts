@@ -2,7 +2,7 @@
 
 import { types } from 'node:util';
 import { checkFunction, checkNoOthers, checkText } from '../arguments.js';
-import { type Stored, toJson } from '../json.js';
+import { type JsonOf, toJson, untyped } from '../json.js';
 import { sortKeyOf } from './sort-key.js';
 
 /** The place of one actor in a list. */
@@ -19,7 +19,7 @@ export interface ListEntry<Row = unknown> {
 export type ListFunctions<State> = Record<string, (state: State) => ListEntry | null | undefined | false>;
 
 type RowOf<Entry> = Entry extends object ? ('row' extends keyof Entry ? NullIfMissing<Entry['row']> : null) : never;
-type NullIfMissing<Row> = Row extends undefined ? null : Stored<Row>;
+type NullIfMissing<Row> = Row extends undefined ? null : JsonOf<Row>;
 
 /** The type of each list's rows, as a client reads them. */
 export type RowsOf<Lists> = {
@@ -49,6 +49,6 @@ function entryJson(entry: ListEntry, list: string): string {
   const { value = '', sort, row = null, ...others } = entry;
   checkNoOthers(others, `an entry of ${list}`);
   const valueJson = JSON.stringify(checkText(value, `the value of ${list}`, valueSizeMax));
-  const rowJson = checkText(toJson(row, `the row of ${list}`, { isPortable: true }), `the row of ${list}`, rowSizeMax);
+  const rowJson = checkText(toJson(row, `the row of ${list}`, untyped), `the row of ${list}`, rowSizeMax);
   return `{"value":${valueJson},"sort":${sortKeyOf(sort, `the sort key of ${list}`)},"row":${rowJson}}`;
 }

@@ -20,7 +20,7 @@ export interface PageOptions {
 
 /** Keys have 1 to 200 bytes, and sort by their bytes in UTF-8. `for await` visits all entries. */
 export interface ReadonlyActorMap<V> extends AsyncIterable<[key: string, value: Stored<V>]> {
-  /** Returns a copy of the value. After a change, store it with `set`. */
+  /** In a turn, each read of a key returns the same object, and a change to it is stored. */
   get(key: string): Promise<Stored<V> | undefined>;
   page(options?: PageOptions): Promise<[key: string, value: Stored<V>][]>;
 }

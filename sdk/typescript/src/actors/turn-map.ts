@@ -1,13 +1,11 @@
 import { checkInteger, checkString } from '../arguments.js';
 import { handled } from '../errors.js';
-import { toJson } from '../json.js';
-import { fromJson } from '../json-text.js';
-import type { Site } from '../strict.js';
+import { fromExactJson } from '../json-text.js';
 import { type Item, textAt } from '../wire/items.js';
+import { type MapValues, type MapWriter, mapValueJson } from './map-values.js';
 import type { ActorMap, PageOptions } from './maps.js';
 
-interface MapOwner extends Site {
-  addCopy(value: unknown, map: string, key: string, json: string | undefined): void;
+interface MapOwner {
   read(fields: object): Promise<Item>;
   record(effect: { do: string; [field: string]: unknown }, body?: string): void;
 }
@@ -17,43 +15,53 @@ const pageSize = 100;
 const readCountMax = 1000;
 
 /** A map as one turn sees it: the node's entries, overlaid with the turn's own writes. */
-export class TurnMap implements ActorMap<unknown> {
+export class TurnMap implements ActorMap<unknown>, MapWriter {
   /** A deleted key has the value `undefined`. */
   readonly #writes = new Map<string, string | undefined>();
   #isCleared = false;
 
   constructor(
     private readonly turn: MapOwner,
-    private readonly name: string,
+    readonly name: string,
+    /** A query has none, because it stores nothing. */
+    private readonly values: MapValues | undefined,
   ) {}
 
   set(key: string, value: unknown): void {
-    const json = toJson(value, `the value for the map '${this.name}'`, { site: this.turn });
-    this.turn.record({ do: 'put', map: this.name, key: checkKey(key) }, json);
+    const json = mapValueJson(value, this.name);
+    this.put(checkKey(key), json);
+    this.values?.write(this, key, value, json);
+  }
+
+  put(key: string, json: string): void {
+    this.turn.record({ do: 'put', map: this.name, key }, json);
     this.#writes.set(key, json);
-    this.turn.addCopy(value, this.name, key, json);
   }
 
   delete(key: string): void {
     this.turn.record({ do: 'erase', map: this.name, key: checkKey(key) });
     this.#writes.set(key, undefined);
+    this.values?.write(this, key);
   }
 
   clear(): void {
     this.turn.record({ do: 'clear', map: this.name });
     this.#writes.clear();
     this.#isCleared = true;
+    this.values?.clear(this);
   }
 
   get(key: string): Promise<unknown> {
+    this.values?.limitMemory();
     if (this.#writes.has(checkKey(key)) || this.#isCleared)
-      return Promise.resolve(this.#copyOf(key, this.#writes.get(key)));
+      return Promise.resolve(this.#valueOf(key, this.#writes.get(key)));
     return handled(
-      this.turn.read({ what: 'get', map: this.name, key }).then(value => this.#copyOf(key, textAt(value, value.body))),
+      this.turn.read({ what: 'get', map: this.name, key }).then(value => this.#valueOf(key, textAt(value, value.body))),
     );
   }
 
   page({ after = '', count = pageSize }: PageOptions = {}): Promise<[string, unknown][]> {
+    this.values?.limitMemory();
     return handled(this.#page(checkString(after, "'after'"), checkInteger(count, "'count'")));
   }
 
@@ -65,10 +73,10 @@ export class TurnMap implements ActorMap<unknown> {
     }
   }
 
-  #copyOf(key: string, json: string | undefined): unknown {
-    const value = fromJson(json);
-    this.turn.addCopy(value, this.name, key, json);
-    return value;
+  #valueOf(key: string, json: string | undefined): unknown {
+    if (!this.values) return fromExactJson(json);
+    const isCurrent = this.#writes.has(key) ? this.#writes.get(key) === json : !this.#isCleared;
+    return this.values.read(this, key, json, isCurrent);
   }
 
   async #page(after: string, count: number): Promise<[string, unknown][]> {
@@ -78,7 +86,7 @@ export class TurnMap implements ActorMap<unknown> {
       .filter(([, json]) => json !== undefined)
       .sort(([a], [b]) => compareBytes(a, b))
       .slice(0, count)
-      .map(([key, json]) => [key, this.#copyOf(key, json)]);
+      .map(([key, json]) => [key, this.#valueOf(key, json)]);
   }
 
   /** Returns at least `count` entries that are not hidden, if there are as many. */

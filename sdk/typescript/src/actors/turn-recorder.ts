@@ -4,18 +4,15 @@ import { type Duration, milliseconds, timeLimit } from '../duration.js';
 import { type ErrorDetail, encodeReason } from '../error-details.js';
 import { handled } from '../errors.js';
 import { addressOf, stub } from '../handles.js';
-import { resultJson } from '../json.js';
+import { resultJson, toJson, untyped } from '../json.js';
 import { type Kind, outgoing, type PublishOptions, publication, sender } from '../kind.js';
 import type { Output } from '../output.js';
 import type { Scope } from '../scope.js';
-import { lineOfCaller, type UserFunction } from '../source-lines.js';
-import { refuseOrWarn, warnAt } from '../strict.js';
 import { type User, userOf } from '../user.js';
 import { Bodies, bytesAt, type Item, type MessageFields, type TurnsItem } from '../wire/items.js';
-import type { Task, TaskHost } from '../worker/task.js';
+import type { Task } from '../worker/task.js';
 import type { ActorKind } from './actor-kind.js';
-import { lateChange } from './late-changes.js';
-import { MapCopies } from './map-copies.js';
+import { MapValues } from './map-values.js';
 import { askId } from './messages.js';
 import type { Deferred, Envelope, ReminderTime, TimerTime, Turn } from './turn.js';
 import { TurnMap } from './turn-map.js';
@@ -34,19 +31,13 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   readonly bodies: Bodies;
   effects: Effect[] | undefined;
   isOpen = true;
-  hasSucceeded = false;
-  hasReportedLateChange = false;
   hasReadUser = false;
-  /** Unless the service is strict, assigning `{}` to the state restores all defaults. */
-  resetsState = false;
   readonly #kind: ActorKind;
   readonly #task: Task<TurnsItem>;
   readonly #message: MessageFields;
   #maps: Record<string, TurnMap> | undefined;
-  #copies: MapCopies | undefined;
-  #state: object;
+  #values: MapValues | undefined;
   #user: User | undefined;
-  #isWatchingState = false;
   #atForget: { state: string | undefined; effectCount: number } | undefined;
 
   constructor(
@@ -54,23 +45,13 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     task: Task<TurnsItem>,
     readonly at: number,
     readonly of: 'turn' | 'query',
-    state: object,
+    public state: object,
     readonly now: number,
-    readonly origin: UserFunction,
   ) {
-    this.#state = state;
     this.#kind = kind;
     this.#task = task;
     this.#message = task.item.messages![at]!;
     this.bodies = new Bodies(task.bodyMax);
-  }
-
-  get host(): TaskHost {
-    return this.#task.host;
-  }
-
-  get name(): string {
-    return this.self;
   }
 
   get id(): string {
@@ -79,17 +60,6 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
 
   get self(): string {
     return this.#task.item.actor;
-  }
-
-  get state(): object {
-    if (this.hasSucceeded) this.#watchForLateChange();
-    return this.#state;
-  }
-
-  set state(state: object) {
-    if (this.hasSucceeded) this.#watchForLateChange();
-    this.#state = state;
-    this.resetsState = !this.host.strict && Object.keys(state ?? {}).length === 0;
   }
 
   get attempts(): number {
@@ -125,14 +95,15 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   get maps(): Record<string, TurnMap> {
-    this.#maps ??= Object.fromEntries(this.#kind.maps.map(name => [name, new TurnMap(this, name)]));
+    if (this.of === 'turn') this.#values ??= new MapValues(this);
+    this.#maps ??= Object.fromEntries(this.#kind.maps.map(name => [name, new TurnMap(this, name, this.#values)]));
     return this.#maps;
   }
 
   send<S>(to: Kind | string, idOrType: string | { name: string }, message?: unknown, options?: DelayOptions): S {
     if (typeof to !== 'string') return sender(to, idOrType as string, message, (...args) => this.send(...args));
     const delay = delayOf(options);
-    const { type, body } = outgoing(to, idOrType, message, this);
+    const { type, body } = outgoing(to, idOrType, message);
     return this.record({ do: 'send', to, type, delay }, body) as S;
   }
 
@@ -145,19 +116,19 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     const to = addressOf(kind, id);
     return stub((type, message) => {
       const ask = askId(this.#task.item.askPrefix, this.#task.nextNumber(), onReply);
-      this.record({ do: 'ask', to, type, within: timeLimit(within), id: ask }, outgoing(to, type, message, this).body);
+      this.record({ do: 'ask', to, type, within: timeLimit(within), id: ask }, outgoing(to, type, message).body);
       return ask;
     });
   }
 
   publish(exchange: string, routingKey: string, message: unknown, options?: PublishOptions): void {
     checkNoDelay(options, 'a publish');
-    const { type, body } = publication(exchange, routingKey, message, options?.type, this);
+    const { type, body } = publication(exchange, routingKey, message, options?.type);
     this.record({ do: 'publish', exchange, routingKey, type }, body);
   }
 
   write(output: Output, value: unknown): void {
-    const body = this.#kind.outputs.encode(output, value, this);
+    const body = this.#kind.outputs.encode(output, value);
     this.record({ do: 'write', output: output.name }, body);
   }
 
@@ -167,7 +138,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   reply(caller: Deferred, value: unknown): void {
-    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply', this));
+    if (checkString(caller, 'the caller')) this.record({ do: 'reply', caller }, resultJson(value, 'the reply'));
   }
 
   replyError(caller: Deferred, reason: string, detail?: ErrorDetail): void {
@@ -203,8 +174,9 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   forget(): void {
+    this.#values?.storeChanges();
     this.record({ do: 'forget' });
-    this.#atForget ??= { state: snapshotOf(this.#state), effectCount: this.effects!.length };
+    this.#atForget ??= { state: snapshotOf(this.state), effectCount: this.effects!.length };
   }
 
   key(): Promise<string> {
@@ -224,25 +196,13 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     this.effects.push(effect);
   }
 
-  /** Remembers a value that the code has read from a map, or has written to it. */
-  addCopy(value: unknown, map: string, key: string, json: string | undefined): void {
-    if (typeof value !== 'object' || json === undefined || this.of === 'query') return;
-    this.#copies ??= new MapCopies();
-    this.#copies.add(value, { map, key, json, effectCount: this.effects?.length ?? 0 });
-  }
-
-  checkMapCopies(): void {
-    const map = this.#copies?.findLostChange(this.effects ?? [], this.#state);
-    if (map === undefined) return;
-    const advice = 'call `set` after the change, or change a copy';
-    refuseOrWarn(this, `the handler has changed a value of the map '${map}', but has not stored it: ${advice}`);
-  }
-
-  checkWritesAfterForget(): void {
+  /** Stores the changed values of maps. Throws if the handler has written something that `forget` would erase. */
+  finish(): void {
+    this.#values?.storeChanges();
     if (!this.#atForget) return;
     const { state, effectCount } = this.#atForget;
     const hasEffect = this.effects!.slice(effectCount).some(one => erasedEffects.includes(one.do));
-    if (hasEffect || snapshotOf(this.#state) !== state) refuseOrWarn(this, writeAfterForget);
+    if (hasEffect || snapshotOf(this.state) !== state) throw new TypeError(writeAfterForget);
   }
 
   has(effect: string): boolean {
@@ -251,7 +211,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
 
   /** Encodes the handler's result as the reply of this turn. */
   replyOf(result: unknown): string | undefined {
-    if (!this.has('defer') && !this.has('stash')) return resultJson(result, 'the result', this);
+    if (!this.has('defer') && !this.has('stash')) return resultJson(result, 'the result');
     if (result === undefined || result === this.#caller) return undefined;
     throw new TypeError('a handler that defers or stashes cannot also return a reply');
   }
@@ -268,36 +228,19 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
       if (!kind.messages.has(type)) throw new TypeError(`the kind '${kind.name}' has no handler '${type}'`);
       this.record(
         { ...effect, name: checkString(name, 'the name'), type },
-        outgoing(this.self, type, message, this).body,
+        outgoing(this.self, type, message).body,
       );
     });
   }
 
   #checkOpen(): void {
-    if (this.isOpen) return;
-    // The code that has outlived its turn may swallow the exception.
-    if (this.hasSucceeded) warnAt(this, 'the code uses a turn that has ended: await all its work in the handler');
-    throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
-  }
-
-  /** The turn is committed, so even a strict service can only warn. Code that only reads the state is correct. */
-  #watchForLateChange(): void {
-    if (this.#isWatchingState) return;
-    this.#isWatchingState = true;
-    const before = snapshotOf(this.#state);
-    const access = new Error();
-    queueMicrotask(() => {
-      this.#isWatchingState = false;
-      if (snapshotOf(this.#state) === before) return;
-      this.hasReportedLateChange = true;
-      warnAt(this.#task.siteOf(lineOfCaller(access) ?? this.origin), lateChange);
-    });
+    if (!this.isOpen) throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
   }
 }
 
 function snapshotOf(state: object): string | undefined {
   try {
-    return JSON.stringify(state);
+    return toJson(state, 'the state', untyped);
   } catch {
     return undefined;
   }

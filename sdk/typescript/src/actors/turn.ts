@@ -60,7 +60,7 @@ export interface View<Maps = unknown> {
 
 /**
  * One call of a handler. Its state and effects are committed together when it returns, and discarded if it throws.
- * The methods copy their arguments, and throw after the turn has ended.
+ * The methods copy their messages, and throw after the turn has ended.
  */
 export interface Turn<State = object, Maps = unknown, Replies extends string = never> extends View<Maps> {
   /** The actor's state. Change it in place, or replace it. */

@@ -6,7 +6,7 @@ import { Account, repeatedCallError, userChangedError } from '../client/repetiti
 import { decodeReply } from '../client/replies.js';
 import { type Duration, timeoutOf } from '../duration.js';
 import { PosthornError } from '../errors.js';
-import { checkNoLoss, missingJson, portableForm, wellFormed } from '../json-text.js';
+import { encodeJson, missingJson } from '../json-text.js';
 import type { Outgoing } from '../kind.js';
 import { Pending } from '../pending.js';
 import { sleep } from '../sleep.js';
@@ -175,13 +175,12 @@ export class BrowserCalls implements Poller {
   }
 }
 
-/** Encodes a message as the client in Node.js does. Throws if JSON would lose a part of it. */
+/** Encodes a message as the client in Node.js does. Throws if a part of it would come back changed. */
 export function messageJson(message: unknown): string {
   if (message === undefined) return missingJson;
-  const text = JSON.stringify(message, portableForm);
-  if (text === undefined) throw new TypeError(`the message is not JSON: it is of the type ${typeof message}`);
-  checkNoLoss(message, text, 'the message');
-  return wellFormed(text);
+  return encodeJson(message, 'the message', {}, text => {
+    throw new TypeError(text);
+  });
 }
 
 /** A page on plain HTTP has no `crypto.randomUUID`. */

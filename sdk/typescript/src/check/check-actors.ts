@@ -1,5 +1,5 @@
 import { ActorKind } from '../actors/actor-kind.js';
-import { checkNoOthers } from '../arguments.js';
+import { checkNoOthers, checkStrictOption } from '../arguments.js';
 import type { ActorLine } from '../client/actor-import.js';
 import { lineJson } from '../client/actor-import.js';
 import type { ActorFailure } from '../client/actors.js';
@@ -9,7 +9,7 @@ import { type LineSource, numberedLines } from '../json-lines.js';
 import type { Kind } from '../kind.js';
 import { ownKind } from '../own-kind.js';
 import { describeError } from '../source-lines.js';
-import { isStrict, type Strictness } from '../strict.js';
+import { withTrailer } from '../type-trailer.js';
 import { oneLine } from './report.js';
 import { type KindReport, StateReport } from './state-report.js';
 
@@ -17,7 +17,7 @@ import { type KindReport, StateReport } from './state-report.js';
 export type StateSource = Client | LineSource<ActorLine>;
 
 export interface StateCheckOptions {
-  /** Checks the code as a strict service. Default: true if `POSTHORN_STRICT` is 1. */
+  /** Every service is strict, so this does nothing. `false` is an error. */
   strict?: boolean;
 }
 
@@ -39,8 +39,9 @@ export async function checkActors(
 ): Promise<StateReport> {
   const { strict, ...others } = options;
   checkNoOthers(others, 'checkActors');
+  checkStrictOption(strict);
   const own = kinds.map(ownKind).filter(kind => kind instanceof ActorKind);
-  const checker = new Checker(own, { strict: isStrict({ strict }), warn() {} });
+  const checker = new Checker(own);
   try {
     if (own.length === 0) throw new Error('the code has no kind of actors to check');
     if (typeof source === 'object' && 'actors' in source) for (const kind of own) await checker.addStored(source, kind);
@@ -57,7 +58,6 @@ class Checker {
 
   constructor(
     kinds: readonly ActorKind[],
-    private readonly host: Strictness,
   ) {
     this.#kinds = new Map(kinds.map(kind => [kind.name, kind]));
   }
@@ -107,7 +107,7 @@ class Checker {
     if (state === undefined) return void this.#skip({ actor, reason: 'it has no state in JSON' });
     if (!Number.isSafeInteger(version) || version < 0)
       return void this.#skip({ actor, reason: "the field 'version' is invalid" });
-    this.#check(kind, actor, JSON.stringify(state), version);
+    this.#check(kind, actor, withTrailer(JSON.stringify(state), line.types), version);
     if (kind.maps.length > 0) this.#checkMaps(kind, line);
   }
 
@@ -125,7 +125,7 @@ class Checker {
     const report = this.#reportOf(kind.name);
     report.count++;
     try {
-      const { ignored, lost } = kind.check(json, version, { host: this.host, name: actor, origin: kind.definedAt });
+      const { ignored, lost } = kind.check(json, version);
       for (const { field, cause } of lost) {
         const known = report.lost.find(one => one.field === field && one.cause === cause);
         if (known) known.count++;

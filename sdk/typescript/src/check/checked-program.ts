@@ -31,10 +31,9 @@ export async function checkInsteadOfServing(
   service: string,
   kinds: readonly Kind[],
   options: ConnectOptions,
-  strict: boolean,
 ): Promise<never> {
   openCount++;
-  const report = await outcomeFor(kinds, options, strict).catch(error =>
+  const report = await outcomeFor(kinds, options).catch(error =>
     Object.assign(new DeployReport(), { failure: error.message }),
   );
   hasFailed ||= !report.passed;
@@ -46,18 +45,17 @@ export async function checkInsteadOfServing(
 async function outcomeFor(
   kinds: readonly Kind[],
   { hooks, ...options }: ConnectOptions,
-  strict: boolean,
 ): Promise<{ passed: boolean; text: string }> {
   const { file, states: statesFile, skipsStates, url } = JSON.parse(process.env[checkVariable]!) as CheckRequest;
   const readsFiles = file !== undefined || statesFile !== undefined;
   const client = readsFiles ? undefined : await connect(url === undefined ? options : { url });
   const has = (type: typeof ActorKind | typeof WorkflowKind) => kinds.some(kind => ownKind(kind) instanceof type);
   const stateSource = statesFile === undefined ? has(ActorKind) && !skipsStates && client : { file: statesFile };
-  const states = stateSource ? await checkActors(kinds, stateSource, { strict }) : undefined;
+  const states = stateSource ? await checkActors(kinds, stateSource) : undefined;
   // A check that has nothing to read must not pass. `checkRuns` fails for code without a workflow.
   const needsRuns = has(WorkflowKind) || !states || states.refusal !== undefined;
   const runSource = file === undefined ? needsRuns && client : { file };
-  const runs = runSource ? await checkRuns(kinds, runSource, { strict, hooks }) : undefined;
+  const runs = runSource ? await checkRuns(kinds, runSource, { hooks }) : undefined;
   const runsText = runs?.text ?? (has(WorkflowKind) ? 'runs were not checked: add --runs\n' : '');
   const statesText = states?.text ?? (has(ActorKind) && !skipsStates ? 'states were not checked: add --states\n' : '');
   const refused = runs ? [] : refusalsOf(kinds);

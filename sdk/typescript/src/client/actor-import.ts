@@ -1,6 +1,9 @@
 import { PosthornError } from '../errors.js';
 import { toJson } from '../json.js';
 import { type LineSource, lineSizeMax, numberedLines } from '../json-lines.js';
+import { fromJson } from '../json-text.js';
+import { typesIn } from '../type-trailer.js';
+import { restoreTypes, typesOf } from '../value-types.js';
 import type { Calls, WaitOptions } from './calls.js';
 import type { Requests } from './requests.js';
 
@@ -9,6 +12,8 @@ export interface ActorLine<State = unknown> {
   /** `kind/id`. */
   actor: string;
   state: State;
+  /** Where the JSON of `state` has dates, bigints and bytes. An import adds those that it gets as such. */
+  types?: object | null;
   /** The schema version of `state`. Default: that of the kind. */
   version?: number;
   /** An import ignores it. */
@@ -17,10 +22,18 @@ export interface ActorLine<State = unknown> {
   ifTag?: string;
   /** Replaces all maps of the actor. By default, they stay. */
   maps?: Record<string, Record<string, unknown>>;
+  /** The `types` of the maps' values. */
+  mapTypes?: Record<string, Record<string, object>>;
   /** Replaces all reminders of the actor. By default, they stay. Times are in milliseconds. */
-  reminders?: { name: string; type: string; body?: unknown; at?: number; every?: number; cron?: string }[];
+  reminders?: (LineMessage & { name: string; at?: number; every?: number; cron?: string })[];
   /** The actor gets these in the same commit. They need the option `withMessages`. */
-  messages?: { type: string; body?: unknown }[];
+  messages?: LineMessage[];
+}
+
+interface LineMessage {
+  type: string;
+  body?: unknown;
+  types?: object | null;
 }
 
 export interface ImportOptions extends WaitOptions {
@@ -173,7 +186,22 @@ export class ActorImport {
 }
 
 export function lineJson(line: ActorLine): string {
-  return toJson(line, 'the line');
+  const body = toJson(line, 'the line', { isStored: true });
+  if (!typesIn(body)) return body;
+  const typed: ActorLine = JSON.parse(body);
+  typed.types = typesFor(line.state, line.types);
+  for (const list of ['reminders', 'messages'] as const)
+    for (const [at, { body, types }] of line[list]?.entries() ?? []) typed[list]![at]!.types = typesFor(body, types);
+  const mapTypes = Object.entries(line.maps ?? {}).flatMap(([map, values]) => {
+    const all = Object.entries(values).map(([key, value]) => [key, typesFor(value, line.mapTypes?.[map]?.[key])]);
+    return all.some(([, types]) => types) ? [[map, Object.fromEntries(all)]] : [];
+  });
+  return JSON.stringify({ ...typed, mapTypes: mapTypes.length > 0 ? Object.fromEntries(mapTypes) : undefined });
+}
+
+/** A program may have parsed a line of an export, and have added a `Date` to it. */
+function typesFor(value: unknown, given: object | null | undefined): object | null | undefined {
+  return typesOf(value) ? typesOf(restoreTypes(fromJson(toJson(value, 'the line')), given)) : given;
 }
 
 /** Returns a line for each of the first failures. */

@@ -1,9 +1,10 @@
 import { checkString } from '../arguments.js';
 import { PosthornError } from '../errors.js';
-import { losesDigits } from '../exact-numbers.js';
+import { parseExactly } from '../exact-numbers.js';
 import { addressOf } from '../handles.js';
 import type { LineSource } from '../json-lines.js';
 import type { Kind } from '../kind.js';
+import { restoreTypes } from '../value-types.js';
 import {
   ActorImport,
   type ActorLine,
@@ -16,7 +17,7 @@ import type { Calls, WaitOptions } from './calls.js';
 import type { Requests } from './requests.js';
 
 export interface StoredState<State = Record<string, unknown>> {
-  /** The stored JSON. No migration has run on it, and it has no defaults. */
+  /** The stored value. No migration has run on it, and it has no defaults. */
   state: State;
   version: number;
   /** A hash of the state and the version, for `ifTag`. */
@@ -92,12 +93,10 @@ export class Actors {
   ): Promise<StoredState<State>> {
     let line = '';
     for await (line of this.export(kind, { ...options, ids: [id], stateOnly: true }));
-    const { state, version, tag } = JSON.parse(line);
-    // A later `put` would store the rounded number.
-    const flaw =
-      state === undefined ? 'is not JSON' : losesDigits(line) && 'contains a number that JavaScript would round';
-    if (flaw) throw new PosthornError('invalid', `the state of '${addressOf(kind, id)}' ${flaw}: export it instead`);
-    return { state, version, tag };
+    const { state, types, version, tag } = parseExactly(line) as Required<ActorLine>;
+    if (state === undefined)
+      throw new PosthornError('invalid', `the state of '${addressOf(kind, id)}' is not JSON: export it instead`);
+    return { state: restoreTypes(state, types) as State, version, tag };
   }
 
   /** Creates an actor or replaces its state, after a worker has checked that. Resolves with the new tag. */

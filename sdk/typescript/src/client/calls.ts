@@ -43,7 +43,7 @@ export interface RequestOptions extends CallOptions {
 }
 
 export interface ClientOptions extends HookOptions {
-  /** Refuses a message that would arrive changed, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
+  /** Every client is strict, so this does nothing. `false` is an error. */
   strict?: boolean;
   /** The default timeout of a call. Default: 60 s. */
   timeout?: Duration;

@@ -1,17 +1,15 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { ActorKind } from '../actors/actor-kind.js';
-import { checkInteger } from '../arguments.js';
+import { checkInteger, checkStrictOption } from '../arguments.js';
 import { checkNoDelay } from '../delay.js';
 import { realEnvironment } from '../environment.js';
 import { PosthornError } from '../errors.js';
 import { addressOf, stub } from '../handles.js';
 import type { Stored } from '../json.js';
-import type { Arguments, Caller, Kind, PublishOptions, Sender } from '../kind.js';
+import { type Arguments, type Caller, type Kind, outgoing, type PublishOptions, type Sender } from '../kind.js';
 import type { Output } from '../output.js';
 import { ownKind } from '../own-kind.js';
-import type { Strictness } from '../strict.js';
-import { clientStrictness } from '../warnings.js';
 import type { Transport } from '../wire/transport.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Update } from '../workflows/update.js';
@@ -72,10 +70,10 @@ export class Client {
     via: Transport | Calls,
     options: ClientOptions = {},
     environment = realEnvironment,
-    strictness: Strictness = clientStrictness(options),
   ) {
+    checkStrictOption(options.strict);
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
-    this.#requests = new Requests(this.calls, strictness);
+    this.#requests = new Requests(this.calls);
     this.actors = new Actors(this.#requests, this.calls);
     this.limits = new Limits(this.#requests);
     this.jobs = new Jobs(this.#requests, this.calls);
@@ -87,7 +85,7 @@ export class Client {
   call<M, Q>(kind: Kind<M, Q>, id: string): Caller<M & Q, RequestOptions> {
     const to = addressOf(kind, id);
     return stub((type, message, options) =>
-      this.#requests.call(this.#requests.encode(to, type, message, options), natureOf(kind, type), options),
+      this.#requests.call(outgoing(to, type, message), natureOf(kind, type), options),
     );
   }
 
@@ -96,7 +94,7 @@ export class Client {
     const to = addressOf(kind, id);
     return stub((type, message, options) => {
       checkQuery(kind, type);
-      return this.#requests.request(this.#requests.encode(to, type, message), 'query', options);
+      return this.#requests.request(outgoing(to, type, message), 'query', options);
     });
   }
 
@@ -105,7 +103,7 @@ export class Client {
     const to = addressOf(kind, id);
     return stub((type, message, options) => {
       checkQuery(kind, type);
-      return new Watch(this.#requests.poller(), this.#requests.encode(to, type, message), options);
+      return new Watch(this.#requests.poller(), outgoing(to, type, message), options);
     });
   }
 
@@ -121,11 +119,11 @@ export class Client {
   send(target: Kind | string, idOrType: string, message?: unknown, options?: SendOptions): unknown {
     const requests = this.#requests;
     if (typeof target === 'string')
-      return requests.send(requests.encode(target, idOrType, message, options), 'change', options);
+      return requests.send(outgoing(target, idOrType, message), 'change', options);
     const to = addressOf(target, idOrType);
     return stub((type, body, own: SendOptions | undefined) => {
       const all = message ? { ...(message as SendOptions), ...own } : own;
-      return requests.send(requests.encode(to, type, body, all), natureOf(target, type), all);
+      return requests.send(outgoing(to, type, body), natureOf(target, type), all);
     });
   }
 

@@ -2,7 +2,7 @@ import { checkNoOthers } from '../arguments.js';
 import { timeLimit } from '../duration.js';
 import { PosthornError } from '../errors.js';
 import { fromJson } from '../json-text.js';
-import type { Arguments } from '../kind.js';
+import { type Arguments, outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Workflow } from '../workflows/workflow-types.js';
 import type { Calls, WaitOptions } from './calls.js';
@@ -78,7 +78,7 @@ export class Jobs {
     ...args: Arguments<NoInfer<T>, [options?: JobOptions]>
   ): Promise<Job>;
   signal(workflow: Workflow, filter: RunFilter, signal: Signal, value?: unknown, options?: JobOptions): Promise<Job> {
-    const message = this.requests.encode(`${workflow.name}/`, signal, value);
+    const message = outgoing(`${workflow.name}/`, signal, value, true);
     const action = { action: 'signal', signal: { type: message.type, body: fromJson(message.body) } };
     return refuseInvalid(signal.schema, message, 'signal') ?? this.#create(action, workflow, filter, options);
   }

@@ -1,6 +1,8 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { PosthornError } from '../errors.js';
 import type { Output } from '../output.js';
+import { typesIn } from '../type-trailer.js';
+import { restoreTypes } from '../value-types.js';
 import { type Poller, Polling, type PollingOptions } from './polling.js';
 import { decodeReply } from './replies.js';
 
@@ -45,7 +47,7 @@ export class OutputReader<T = unknown> extends Polling<OutputEvent<T>> {
   protected async *values(): AsyncGenerator<OutputEvent<T>> {
     for (;;) {
       const reply = await this.poll({ t: 'call', do: 'read', to: this.#to, output: this.#output, after: this.#after });
-      for (const event of decodeReply(reply) as (OutputEvent<T> | { type: 'end'; state: EndState })[]) {
+      for (const event of decodeReply(reply, eventsOf) as (OutputEvent<T> | { type: 'end'; state: EndState })[]) {
         if (event.type === 'end') return this.#end(event.state);
         this.#after = event.cursor;
         yield event;
@@ -58,4 +60,13 @@ export class OutputReader<T = unknown> extends Polling<OutputEvent<T>> {
     if (state !== 'completed')
       throw new PosthornError('rejected', `the run '${this.#to}' ${state === 'failed' ? 'has' : 'was'} ${state}`);
   }
+}
+
+/** A value is the last field of its event, and has its type trailer. No string in JSON contains a tab. */
+function eventsOf(body = '[]'): unknown[] {
+  const json = body.replace(/\t[\t ]+(?=\})/g, run => `,"types":${JSON.stringify(typesIn(run) ?? null)}`);
+  if (json === body) return JSON.parse(json);
+  return JSON.parse(json).map(({ types, ...event }: Record<string, unknown>) =>
+    types ? { ...event, value: restoreTypes(event.value, types) } : event,
+  );
 }

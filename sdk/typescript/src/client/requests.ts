@@ -1,12 +1,11 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { delayOf } from '../delay.js';
 import { PosthornError, Rejection } from '../errors.js';
-import { portableJson } from '../json.js';
-import { fromJson, missingJson } from '../json-text.js';
-import { type Outgoing, outgoing, type PublishOptions, publication } from '../kind.js';
+import { toJson, untyped } from '../json.js';
+import { fromExactJson } from '../json-text.js';
+import { type Outgoing, type PublishOptions, publication } from '../kind.js';
 import { type Schema, validateNow } from '../schema.js';
 import { currentScope } from '../scope.js';
-import type { Strictness } from '../strict.js';
 import type { CallOptions, Calls, Deadline, Nature, RequestOptions, SendOptions, WaitOptions } from './calls.js';
 import type { Poller } from './polling.js';
 
@@ -20,16 +19,7 @@ const advice = {
 export class Requests {
   constructor(
     private readonly calls: Calls,
-    private readonly host: Strictness,
   ) {}
-
-  /** Encodes a message of the user's. */
-  encode(to: string, type: Parameters<typeof outgoing>[1], message: unknown, options?: CallOptions): Outgoing {
-    const encoded = outgoing(to, type, message, { host: this.host, name: to });
-    // The node compares the bytes of calls with the same key, and may have stored the first of them with `{}`.
-    const keepsOldForm = encoded.body === missingJson && options?.key !== undefined && !this.host.strict;
-    return keepsOldForm ? { ...encoded, body: '{}' } : encoded;
-  }
 
   /** Is like `request`, but the call may have a deadline. */
   call<T>(message: Outgoing, nature: Nature, { deadline, ...options }: RequestOptions = {}): Promise<T> {
@@ -82,7 +72,7 @@ export class Requests {
     { type, ...options }: PublishOptions & WaitOptions,
   ): Promise<void> {
     if ('key' in options) throw new TypeError("a publish has no option 'key'");
-    const { body, ...fields } = publication(exchange, routingKey, message, type, { host: this.host, name: exchange });
+    const { body, ...fields } = publication(exchange, routingKey, message, type);
     const item = { t: 'call', do: 'publish', ...fields, traceparent: check(options), body: 0, b: [body] };
     return this.calls.make(item, 'idempotent', options) as Promise<void>;
   }
@@ -91,7 +81,7 @@ export class Requests {
   control<T>(op: string, args: object, nature: Nature, options: WaitOptions = {}): Promise<T> {
     if ('key' in options) throw new TypeError(`'${op}' has no option 'key'`);
     check(options, nature === 'query');
-    const item = { t: 'call', do: 'control', op, body: 0, b: [portableJson(args, 'the arguments')] };
+    const item = { t: 'call', do: 'control', op, body: 0, b: [toJson(args, 'the arguments', untyped)] };
     return this.calls.make(item, nature, options) as Promise<T>;
   }
 
@@ -114,7 +104,7 @@ export function refuseInvalid(
   what: string,
 ): Promise<never> | undefined {
   try {
-    if (schema) validateNow(schema, fromJson(body), what);
+    if (schema) validateNow(schema, fromExactJson(body), what, body);
     return undefined;
   } catch (error) {
     return Promise.reject(error instanceof Rejection ? new PosthornError('invalid', error.message) : error);

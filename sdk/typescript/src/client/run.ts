@@ -120,7 +120,7 @@ export class Run<Result = unknown, Progress = unknown> {
   /** Sends a signal, and resolves when it is durable. The run keeps it until its code waits for it. */
   signal<T>(signal: Signal<unknown, T>, ...args: Arguments<NoInfer<T>, [options?: SendOptions]>): Promise<void>;
   signal(signal: Signal, value?: unknown, options?: SendOptions): Promise<void> {
-    const message = this.#requests.encode(this.name, signal, value, options);
+    const message = outgoing(this.name, signal, value);
     return refuseInvalid(signal.schema, message, 'signal') ?? this.#requests.send(message, 'change', options);
   }
 
@@ -130,7 +130,7 @@ export class Run<Result = unknown, Progress = unknown> {
     ...args: Arguments<NoInfer<I>, [options?: CallOptions]>
   ): Promise<Stored<R>>;
   update(update: Update, input?: unknown, options?: CallOptions): Promise<unknown> {
-    const message = this.#requests.encode(this.name, update, input, options);
+    const message = outgoing(this.name, update, input);
     return refuseInvalid(update.schema, message, 'update') ?? this.#requests.request(message, 'change', options);
   }
 

@@ -1,6 +1,7 @@
 import { checkNoOthers, checkString } from '../arguments.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { PosthornError } from '../errors.js';
+import { outgoing } from '../kind.js';
 import type { Signal } from '../workflows/signal.js';
 import type { Workflow } from '../workflows/workflow-types.js';
 import type { CallOptions, WaitOptions } from './calls.js';
@@ -87,8 +88,8 @@ export class Schedules {
     checkNoOthers(others, 'a schedule');
     checkString(name, 'the name of a schedule');
     const receiver = workflow === undefined ? to : `${nameOf(workflow)}/`;
-    // This refuses or warns of an input that would arrive changed. The node reports a missing receiver or type.
-    if (input !== undefined && receiver) this.#requests.encode(receiver, type ?? 'start', input);
+    // This refuses an input that would arrive changed. The node reports a missing receiver or type.
+    if (input !== undefined && receiver) outgoing(receiver, type ?? 'start', input, true);
     const target = { workflow: nameOf(workflow), to, type: nameOf(type), input, time_field: timeField };
     const times = { cron, time_zone: timeZone, overlap, missed, grace: milliseconds(grace), paused };
     return this.#requests.control('schedules.put', { name, ...times, ...target }, 'idempotent', options);

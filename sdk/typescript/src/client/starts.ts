@@ -1,4 +1,5 @@
 import { addressOf } from '../handles.js';
+import { outgoing } from '../kind.js';
 import { ownKind } from '../own-kind.js';
 import { checkReuse, type IdReuse } from '../workflows/id-reuse.js';
 import type { Signal } from '../workflows/signal.js';
@@ -28,9 +29,9 @@ export function requestStart<T>(
 ): Promise<T> {
   const to = addressOf(workflow, id);
   const kind = ownKind(workflow);
-  const start = requests.encode(to, 'start', input, options);
-  const signal = message && requests.encode(to, message.type, message.body, options);
-  // The parts are already JSON, and may be large.
+  const start = outgoing(to, 'start', input);
+  const signal = message && outgoing(to, message.type, message.body);
+  // The parts are already JSON, and may be large. The node keeps the type trailer after each.
   const fields = [`"input":${start.body}`];
   if (checkReuse(reuse)) fields.push(`"reuse":"${reuse}"`);
   if (signal) fields.push(`"signal":{"type":${JSON.stringify(signal.type)},"body":${signal.body}}`);

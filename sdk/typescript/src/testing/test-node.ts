@@ -8,9 +8,7 @@ import { addressOf } from '../handles.js';
 import type { LineSource } from '../json-lines.js';
 import type { Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
-import type { Strictness } from '../strict.js';
 import type { User } from '../user.js';
-import { clientStrictness } from '../warnings.js';
 import type { WorkerOptions } from '../worker/worker.js';
 import { type Fault, Network, type Problem } from './network.js';
 import type { Simulation } from './simulation.js';
@@ -64,26 +62,18 @@ export class TestNode extends Client {
   declare protected readonly calls: TestCalls;
   readonly #network: Network;
   readonly #simulation: Simulation;
-  readonly #workers: Set<TestWorker>;
+  readonly #workers = new Set<TestWorker>();
   readonly #draining = new Set<TestWorker>();
   /** The clients of `as` and `connect`. */
   readonly #otherCalls: TestCalls[] = [];
   readonly #clientOptions: ClientOptions;
-  readonly #strictness: Strictness;
   #deployment: Deployment;
   #lastName = 0;
 
   constructor(network: Network, options: WorkerOptions, timeout?: Duration) {
-    const workers = new Set<TestWorker>();
-    const own = clientStrictness(options);
-    // As after `serve`, the client's warnings are problems of a worker.
-    const warn = (kind: string, text: string) => ([...workers].at(-1) ?? own).warn(kind, text);
     const clientOptions = { ...options, timeout };
-    const strictness = { strict: own.strict, warn };
-    super(new TestCalls(network, new CallTransport(network), clientOptions), {}, undefined, strictness);
+    super(new TestCalls(network, new CallTransport(network), clientOptions));
     this.#clientOptions = clientOptions;
-    this.#strictness = strictness;
-    this.#workers = workers;
     this.#network = network;
     this.#simulation = network.simulation;
     this.#deployment = { kinds: [], options };
@@ -274,7 +264,7 @@ export class TestNode extends Client {
   #addClient(token: string | undefined, user?: string): Client {
     const calls = new TestCalls(this.#network, new CallTransport(this.#network, token), this.#clientOptions, user);
     this.#otherCalls.push(calls);
-    return new Client(calls, {}, undefined, this.#strictness);
+    return new Client(calls);
   }
 
   #inspect<T>(fields: object): Promise<T> {

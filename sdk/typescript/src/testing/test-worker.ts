@@ -37,10 +37,6 @@ export class TestWorker extends PipeTransport {
     return this.#worker.start();
   }
 
-  warn(kind: string, text: string): void {
-    this.#worker.warn(kind, text);
-  }
-
   /** Like SIGTERM. */
   async stop(): Promise<void> {
     const limit = milliseconds(this.deployment.options.drainTimeout ?? '25s');

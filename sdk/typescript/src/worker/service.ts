@@ -1,9 +1,7 @@
-import { ActorKind } from '../actors/actor-kind.js';
+import { createHash } from 'node:crypto';
 import { checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
 import { type DefinedKind, ownKind } from '../own-kind.js';
-import { withLine } from '../source-lines.js';
-import type { Strictness } from '../strict.js';
 import { hasPromiseHooks } from '../workflows/promise-hooks.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { releaseOf } from './release.js';
@@ -29,6 +27,8 @@ function withTokenIssuers(kind: { options?: object }, users: readonly string[] |
 /** The kinds that a worker serves, and the manifest that tells the node about them. */
 export class Service {
   readonly release: string;
+  /** The histories of runs record it. It is never 0. */
+  readonly releaseHash: number;
   readonly manifest: object;
   readonly #kinds = new Map<string, DefinedKind>();
 
@@ -42,6 +42,8 @@ export class Service {
       if (!kind) {
         throw new TypeError(`'${given?.name}' cannot be served: it was not made by actor(), workflow() or activity()`);
       }
+      if (kind instanceof WorkflowKind && !hasPromiseHooks())
+        throw new Error(`the workflow '${kind.name}' needs Node.js: this runtime lacks the promise hooks of V8`);
       if (this.#kinds.has(kind.name)) throw new TypeError(`the service '${name}' has two kinds named '${kind.name}'`);
       this.#kinds.set(kind.name, kind);
     }
@@ -60,20 +62,8 @@ export class Service {
           contents,
           files.filter(file => file !== undefined),
         ));
+    this.releaseHash = createHash('sha256').update(String(this.release)).digest().readUInt32BE() || 1;
     this.manifest = { ...contents, release: this.release };
-  }
-
-  /** Refuses or warns of the mistakes that a definition shows before any task. */
-  checkDefinitions(host: Strictness): void {
-    for (const kind of this.#kinds.values()) {
-      if (kind instanceof WorkflowKind && !hasPromiseHooks())
-        throw new Error(`the workflow '${kind.name}' needs Node.js: this runtime lacks the promise hooks of V8`);
-      if (!(kind instanceof ActorKind)) continue;
-      const flaw = kind.state.flawOfInitial();
-      if (flaw === undefined) continue;
-      if (host.strict) throw new TypeError(withLine(`the kind '${kind.name}' is refused: ${flaw}`, kind.definedAt));
-      host.warn(kind.name, withLine(flaw, kind.definedAt));
-    }
   }
 
   kindOf(actor: string): DefinedKind | undefined {

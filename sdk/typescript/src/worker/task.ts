@@ -3,12 +3,14 @@ import type { Environment } from '../environment.js';
 import type { Hooks } from '../hooks.js';
 import type { Log } from '../log.js';
 import { Pending } from '../pending.js';
-import type { Site, Strictness } from '../strict.js';
+import type { WarningProblem } from '../warnings.js';
 import type { Item, TaskItem } from '../wire/items.js';
 import type { HangPolicy } from '../workflows/watchdog.js';
 
 /** What a task needs from the connection that delivered it. */
-export interface TaskHost extends Strictness {
+export interface TaskHost {
+  /** A hash of the worker's release, from 1 to 2³² − 1. */
+  readonly release: number;
   readonly bodyMax: number;
   readonly environment: Environment;
   readonly log: Log;
@@ -17,6 +19,8 @@ export interface TaskHost extends Strictness {
   /** Gives a handler a context of its own, which is derived from that of `serve`. */
   readonly isolate: Isolate;
   send(item: Item): void;
+  /** Logs each distinct text once, and has the node list it. The text must contain none of the user's data. */
+  warn(kind: string, text: string, problem: WarningProblem): void;
   /** Returns false if the node may have given up on this connection. No function may start then. */
   mayStartFunction(): boolean;
   /** Keeps the result of a function, in case the node does not get it. */
@@ -69,11 +73,6 @@ export class Task<T extends TaskItem = TaskItem> {
     this.#controller ??= new AbortController();
     if (this.#abortReason) this.#controller.abort(this.#abortReason);
     return this.#controller.signal;
-  }
-
-  /** Returns the site of the user's code that this task runs, which is defined at `origin`. */
-  siteOf(origin: Site['origin']): Site {
-    return { host: this.host, name: this.item.actor, origin };
   }
 
   /** Returns a number that is unique in this task. */

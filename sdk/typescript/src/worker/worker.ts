@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import { ActorKind } from '../actors/actor-kind.js';
 import { ActorTask } from '../actors/actor-task.js';
-import { checkInteger, checkNoOthers } from '../arguments.js';
+import { checkInteger, checkNoOthers, checkStrictOption } from '../arguments.js';
 import type { Isolate } from '../async-context.js';
 import { type Duration, milliseconds } from '../duration.js';
 import { realEnvironment } from '../environment.js';
@@ -11,7 +11,6 @@ import type { Kind } from '../kind.js';
 import { type Log, logToStderr } from '../log.js';
 import { Pending } from '../pending.js';
 import { describeError } from '../source-lines.js';
-import { isStrict } from '../strict.js';
 import { Warnings } from '../warnings.js';
 import { features } from '../wire/handshake.js';
 import type { Item, TaskItem, TurnsItem, Welcome } from '../wire/items.js';
@@ -27,7 +26,7 @@ import { Service, type ServiceOptions } from './service.js';
 import { Task, type TaskHost } from './task.js';
 
 export interface WorkerOptions extends ServiceOptions, HookOptions {
-  /** Refuses code that may give a wrong result, instead of warning of it. Default: true if `POSTHORN_STRICT` is 1. */
+  /** Every service is strict, so this does nothing. `false` is an error. */
   strict?: boolean;
   /** How many actors, queries, and steps or calls of each kind may run at once in this process. Default: 1,024 each. */
   concurrency?: { turns?: number; queries?: number; steps?: number };
@@ -55,7 +54,6 @@ const creditBytes = 32 << 20;
 export class Worker {
   readonly service: Service;
   readonly cache: ExecutionCache;
-  readonly strict: boolean;
   readonly drainTimeout: number;
   /** The reasons why the tasks of these kinds fail. Only a test node runs with refused code. */
   refusals: ReadonlyMap<string, string> | undefined;
@@ -86,7 +84,7 @@ export class Worker {
   ) {
     this.service = new Service(service, kinds, options);
     this.cache = new ExecutionCache(options.cache);
-    this.strict = isStrict(options);
+    checkStrictOption(options.strict);
     this.#options = options;
     this.#warnings = new Warnings(options.log ?? logToStderr);
     this.#hooks = Hooks.of(options, options.log ?? logToStderr);
@@ -95,7 +93,6 @@ export class Worker {
     this.#checkReplay = options.checkReplay ?? process.env.POSTHORN_DEV === '1';
     this.#hangPolicy = { isWatched: true, exits: exitsOnHang(options) };
     this.#lostAttempts = new LostAttempts(environment.now);
-    this.service.checkDefinitions(this);
   }
 
   /** Resolves when a node has accepted the manifest. */
@@ -140,11 +137,6 @@ export class Worker {
     return this.#until(() => this.busy === 0);
   }
 
-  /** Logs a text once, and has the node list it as a problem. */
-  warn(kind: string, text: string): void {
-    this.#warnings.add(kind, text);
-  }
-
   /** Takes no new tasks, waits for the open ones, and disconnects. */
   close(timeout = this.drainTimeout): Promise<void> {
     this.#closing ??= this.#drain(timeout);
@@ -177,10 +169,10 @@ export class Worker {
       environment: this.environment,
       log: this.#options.log ?? logToStderr,
       hangPolicy: this.#hangPolicy,
-      strict: this.strict,
+      release: this.service.releaseHash,
       hooks: this.#hooks,
       isolate: this.#isolate,
-      warn: (kind, text) => this.warn(kind, text),
+      warn: (kind, text, problem) => this.#warnings.add(kind, text, problem),
       send: item => {
         if (this.#host === host) this.transport.send(item);
       },
@@ -217,7 +209,7 @@ export class Worker {
     if (refusal) return Promise.resolve(failTask(task, refusal));
     if (kind instanceof ActorKind) {
       if (sort === 'turns' || sort === 'query' || sort === 'index')
-        return new ActorTask(kind, task as Task<TurnsItem>, this.#checkReplay).run();
+        return new ActorTask(kind, task as Task<TurnsItem>).run();
     } else if (kind instanceof ActivityKind) {
       if (sort === 'call') {
         const attempt = () => this.#isolate(() => kind.attempt(task));
