@@ -189,7 +189,6 @@ struct collected_signals {
   posthorn::signal_guard guard;
 };
 
-// Each step is made in a statement of its own: docs/services/cpp-api.md, "Compilers".
 struct flow_code {
   deployment_ptr code;
   std::chrono::system_clock::time_point begun_at{};

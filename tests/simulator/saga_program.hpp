@@ -5,6 +5,7 @@
 #include "base/random.hpp"
 #include "posthorn/workflow.hpp"
 
+#include <exception>
 #include <string>
 #include <vector>
 
@@ -142,11 +143,30 @@ struct interpreter {
     }
   }
 
+  // A loser handles its own failure, because a failure that no code reads stops the run.
+  posthorn::flow<> race(posthorn::workflow& w, unsigned id, unsigned round) const {
+    std::vector<posthorn::flow<std::exception_ptr>> parts;
+    for (const auto part : code.statements[id].parts) parts.push_back(failure_of(w, part, round));
+    const auto first = co_await w.race(parts);
+    if (const auto failure = parts[first].result()) std::rethrow_exception(failure);
+  }
+
+  posthorn::flow<std::exception_ptr> failure_of(posthorn::workflow& w, unsigned id, unsigned round) const {
+    try {
+      co_await guarded(w, id, round);
+    } catch (const posthorn::workflow_failure&) {
+      co_return std::current_exception();
+    }
+    co_return std::exception_ptr{};
+  }
+
   posthorn::flow<> run(posthorn::workflow& w, unsigned id, unsigned round) const {
     const auto& own = code.statements[id];
     const std::chrono::milliseconds time{own.milliseconds};
     std::vector<posthorn::flow<>> parts;
-    for (const auto part : own.parts) parts.push_back(guarded(w, part, round));
+    if (own.what != op::child && own.what != op::race) {
+      for (const auto part : own.parts) parts.push_back(guarded(w, part, round));
+    }
     switch (own.what) {
       case op::sleep: co_await w.sleep(time); break;
       case op::signal:
@@ -154,7 +174,7 @@ struct interpreter {
         break;
       case op::update: co_await serve_update(w, time); break;
       case op::any: co_await w.any(parts); break;
-      case op::race: co_await w.race(parts); break;
+      case op::race: co_await race(w, id, round); break;
       case op::all: co_await w.all(parts); break;
       case op::sequence:
         for (const auto& part : parts) co_await part;

@@ -55,7 +55,7 @@ TEST_CASE_METHOD(world, "the failed attempts of an activity and of workers belon
   node.add(activity<Deposit, Balance>("pay").by_workers().timeout(1min).retry(
       {.attempts_max = 2, .first_delay = 1s}));
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
-    (void)co_await w.call<Deposit, Balance>("card", amount(-1));
+    if (co_await w.call<Deposit, Balance>("card", amount(-1))) co_return amount(0);
     co_return co_await w.call<Deposit, Balance>("pay", amount(1));
   });
   start();

@@ -61,7 +61,7 @@ flow<Balance> interpret(workflow& w, program code, std::size_t& reached) {
     }
     seen = (seen * 31 + number) % 1'000'000'007;
   }
-  // A strict run has to read the signals that the losers have taken.
+  // The run has to read the signals that the losers have taken.
   const auto read_all = [](const auto& steps) {
     for (const auto& one : steps) {
       if (one.raw()->has_ended()) (void)one.result();

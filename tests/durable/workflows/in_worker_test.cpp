@@ -136,6 +136,7 @@ TEST_CASE_METHOD(served_world, "an invalid entry stops its run until another wor
        {R"({"kind": "version", "body": null})", "the field 'body'"},
        {R"({"kind": "on_failure", "body": null})", "the field 'body'"},
        {R"({"kind": "function", "policy": {"attempts": 0}})", "at least one attempt"},
+       {R"({"release": 4294967296})", "at most 32 bits"},
        {R"({"step": 5})", "cannot start step 5"}}));
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
     const auto held = w.ask<Deposit, Balance>("seat/1", 1min, amount(3));

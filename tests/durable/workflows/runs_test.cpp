@@ -140,7 +140,7 @@ TEST_CASE_METHOD(world, "code that ends early, or catches the mismatch, stops th
   start();
   SECTION("early") {
     deploy([](workflow& w, Deposit::Reader) -> flow<Balance> {
-      co_return co_await w.ask<Deposit, Balance>("seat/1", 1h);
+      co_return co_await w.ask<Deposit, Balance>("seat/1", 1h, amount(1));
     });
     node.advance(2h);
     CHECK_THAT(stop_reason(), ContainsSubstring("its history has sleep as step 2, where the code ends"));

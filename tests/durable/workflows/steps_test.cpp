@@ -100,9 +100,12 @@ TEST_CASE_METHOD(world, "an ask ends with a reply, a timeout, a rejection, or a 
 
 TEST_CASE_METHOD(world, "an ask is undone if its actor has handled it without a usable reply", "[workflow]") {
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
-    co_await w.ask<Announce, Balance>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(1));
-    co_await w.ask<Deposit, Remind>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(2));
-    co_await w.ask<Fail, Balance>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(3));
+    if (co_await w.ask<Announce, Balance>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(1)))
+      co_return amount(0);
+    if (co_await w.ask<Deposit, Remind>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(2)))
+      co_return amount(0);
+    if (co_await w.ask<Fail, Balance>("seat/1", 1h).undo_by<Transfer>("seat/1", amount(3)))
+      co_return amount(0);
     co_return w.fail("it gives up");
   });
   start();
