@@ -51,7 +51,7 @@ management_api_dep = declare_dependency(link_with: [management_api, management_a
 management_settings = {'include_directories': root_inc, 'dependencies': [management_api_dep, gateway_dep, cluster_dep]}
 management = static_library('management',
   'local/http_door.cpp', 'local/node_durable.cpp', 'local/node_publish_get.cpp', 'peers/peer_executor.cpp',
-  'peers/peer_requests.cpp', 'local/open_calls.cpp', 'local/reply_receipts.cpp', management_capnp[1],
+  'peers/peer_requests.cpp', 'local/open_calls.cpp', management_capnp[1],
   override_options: hot_code, cpp_pch: small_pch['broker'], kwargs: management_settings)
 management_cold = static_library('management_cold',
   'local/led_actors.cpp', 'local/link_metrics.cpp', 'local/node_actors.cpp', 'local/node_administration.cpp',

@@ -1,4 +1,4 @@
-#include "management/local/reply_receipts.hpp"
+#include "durable/client/reply_receipts.hpp"
 
 #include "broker/interfaces/requests.hpp"
 
