@@ -132,4 +132,9 @@ options options::of(std::span<const std::byte> properties) {
   return out;
 }
 
+call call::of(std::span<const std::byte> properties) {
+  return {options::of(properties), text_property(properties, property::type).value_or(""),
+          correlation_id_of(properties).value_or(""), reply_to_of(properties).value_or("")};
+}
+
 }  // namespace posthorn::requests

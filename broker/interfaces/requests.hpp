@@ -208,4 +208,13 @@ struct options {
   [[nodiscard]] static options of(std::span<const std::byte> properties);
 };
 
+// A call or a reply, decoded once. Its views point into the properties, and are empty for a property that is absent.
+struct call : options {
+  std::string_view type{}, correlation{}, reply_to{};
+
+  [[nodiscard]] static call of(std::span<const std::byte> properties);
+  // Returns true for the answer to a poll that found no reply.
+  [[nodiscard]] bool is_pending() const noexcept { return type == pending_type || type == unknown_type; }
+};
+
 }  // namespace posthorn::requests
