@@ -119,9 +119,9 @@ void add_to(additions& to, const workflow_parts& parts) {
   if (parts.retention.count() < 0 || parts.retention > std::chrono::years{100})
     to.failure =
         refused("the retention of the workflow '" + parts.name + "' must be between 0 and 100 years");
-  const auto definition = std::make_shared<const workflows::workflow_definition>(
-      workflows::workflow_definition{parts.input.getProto().getId(), parts.code, parts.retention, nullptr,
-                                     parts.reuse, parts.revisions});
+  const auto definition =
+      std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
+          parts.input.getProto().getId(), parts.code, parts.retention, parts.reuse, parts.revisions});
   auto kind = make_kind(parts.name, workflows::run_schema());
   if (!parts.is_strict) to.failure = not_strict();
   kind->idle_after = parts.idle_after;

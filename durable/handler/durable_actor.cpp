@@ -172,9 +172,6 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     // A worker checks its own handlers.
     if (turn.forgets() && !remote_ && !kind_->is_workflow && !is_internal_actor(name_))
       turn.check_writes_after_forget();
-  } catch (const turn_waits& waits) {
-    span.discard();
-    return {.what = waits.how, .why = {}, .changed = false};
   } catch (const unreadable_message& e) {
     return ended(of(verdict::rejected, e.what()));
   } catch (const permanent_failure& e) {
@@ -193,9 +190,11 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
     return ended(of(verdict::failed,
                     current_exception_text("a handler threw an exception that is not a std::exception")));
   }
-  if (const auto waits = remote_ ? remote_->wait_of_turn() : std::nullopt) {
+  if (turn.waits() != turn_wait::none) [[unlikely]] {
     span.discard();
-    return {.what = waits->how, .why = {}, .changed = false};
+    return {.what = turn.waits() == turn_wait::parked ? verdict::parked : verdict::pending,
+            .why = {},
+            .changed = false};
   }
   crashes_->note_handled(handling);
   asked.reply = turn.first_reply();
@@ -234,7 +233,7 @@ message_handler::answer actor_handler::with_own_turn(request& asked,
 
 bool actor_handler::run_handler(const request& asked, const actor_kind::handler& handle, raw_turn& turn) {
   handle(turn, asked.message.message->body(), turn.format());
-  if (remote_ && remote_->wait_of_turn()) return false;
+  if (turn.waits() != turn_wait::none) return false;
   const bool has_changed_directly = kind_->journal.on() && !turn.forgets() && changed_directly(*kind_, turn);
   if (turn.rejected() || turn.spoilt()) return has_changed_directly;
   if (!is_query_request(asked)) derive(turn);

@@ -1,6 +1,6 @@
-// The functions of one run, if they run on threads of this node. durable/workflows/local_functions.hpp implements this.
+// The functions of one run, as its actor sees them. durable/workflows/function_host.hpp implements this.
 //
-// The message that asks for an attempt is parked while the attempt runs, as with a worker.
+// The message that asks for an attempt is parked while the attempt runs.
 //
 // Threads   the actor's.
 #pragma once

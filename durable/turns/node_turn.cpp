@@ -16,6 +16,7 @@
 #include "durable/kinds/workflow_kinds.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/local_calls.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/translation.hpp"
 #include "mailbox/message/field_table.hpp"
@@ -30,6 +31,11 @@ namespace {
 constexpr std::string_view capnp_content = "application/x-capnp", json_content = "application/json";
 constexpr std::size_t usual_properties_size = 240;
 constexpr std::size_t questions_max = 1000;
+
+typed_message due_message() {
+  static constexpr std::string_view body = "{}";
+  return {std::string{requests::due_type}, std::as_bytes(std::span{body}), body_format::json};
+}
 
 // A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
 bool is_full_for(const journal& from, const queue_port& to) {
@@ -287,10 +293,16 @@ void node_turn::publish_change_raw(const typed_message& state, const field_table
 
 void node_turn::remind_step(std::string_view reminder, std::chrono::milliseconds after,
                             std::string_view correlation) {
-  constexpr std::string_view body = "{}";
-  const typed_message due{std::string{requests::due_type}, std::as_bytes(std::span{body}), body_format::json};
   after = std::clamp(after, std::chrono::milliseconds{0}, delay_max);
-  write_reminder(reminder, p_.when.now + after.count(), make("", p_.name, due, {correlation}), {});
+  write_reminder(reminder, p_.when.now + after.count(), make("", p_.name, due_message(), {correlation}), {});
+}
+
+void node_turn::post_step(std::string_view correlation) {
+  expects(p_.functions != nullptr, "the turn of a run knows its mailbox");
+  auto message = make("", p_.name, due_message(), {correlation});
+  // The mailbox has closed, as when another node leads it. The registry knows what has become of it.
+  if (!p_.sent.add(p_.writes, p_.functions->port, message, p_.when.now))
+    deliver(std::move(message), /*must_exist=*/false, p_.name);
 }
 
 void node_turn::remind_step_at(std::string_view reminder, std::int64_t date, std::string_view correlation) {

@@ -52,6 +52,7 @@ public:
   void remind_step_at(std::string_view reminder, std::int64_t date, std::string_view correlation) override;
   void remind_step(std::string_view reminder, std::chrono::milliseconds after,
                    std::string_view correlation) override;
+  void post_step(std::string_view correlation) override;
   void publish_change_raw(const typed_message& state, const field_table& headers) override;
 
   // A deferred reply to a request with a key is a message to the actor that has the key's record. If that record is

@@ -18,11 +18,6 @@ struct due_part;
 
 namespace posthorn {
 
-// A turn throws this if it has to wait. It is no std::exception, so that no handler of errors takes it.
-struct turn_waits {
-  message_handler::verdict how = message_handler::verdict::pending;
-};
-
 // A message that needs a turn, with what its handler may know about the sender.
 struct turn_request {
   delivery message{};
@@ -92,9 +87,6 @@ public:
   }
   // Takes the place of the kind's handler.
   virtual void run(raw_turn& turn) = 0;
-  // If this has a value after `run`, the turn ends as if it had thrown that. The frequent waits take this way,
-  // because their exceptions cost a quarter of the node's CPU time for a run.
-  [[nodiscard]] virtual std::optional<turn_waits> wait_of_turn() const { return std::nullopt; }
   // Adds what the attempts of a run's functions have written.
   virtual void collect_outputs(std::vector<outputs::due_part>& /*to*/) {}
   // Follows each message and each command to forget, whether or not it needed a turn.

@@ -101,6 +101,7 @@ void raw_turn::remind_step(std::string_view, std::chrono::milliseconds, std::str
   throw_outside_of_node();
 }
 void raw_turn::remind_step_at(std::string_view, std::int64_t, std::string_view) { throw_outside_of_node(); }
+void raw_turn::post_step(std::string_view) { throw_outside_of_node(); }
 void raw_turn::publish_change_raw(const typed_message&, const field_table&) { throw_outside_of_node(); }
 
 std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at) {

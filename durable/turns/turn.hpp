@@ -75,6 +75,10 @@ enum class unknown_fields : std::uint8_t { refuse, ignore };
 [[nodiscard]] reply_address later_caller_of(const std::string& actor, const envelope& message,
                                             std::string_view key);
 
+// The turn of a run may lack the answer of a worker, or the result of a function. It then leaves no trace, and its message
+// gets the verdict of this name.
+enum class turn_wait : std::uint8_t { none, pending, parked };
+
 class raw_turn {
 public:
   // By those who run turns.
@@ -203,6 +207,8 @@ public:
   // once.
   void remind_raw(std::string_view reminder, std::chrono::milliseconds after, const typed_message& m,
                   std::chrono::milliseconds period);
+  // Puts a message with `requests::due_type` into a run's own mailbox, without routing it. It arrives when the turn is durable.
+  virtual void post_step(std::string_view correlation);
   // Sets a reminder whose message has `requests::due_type` and this correlation id.
   virtual void remind_step(std::string_view reminder, std::chrono::milliseconds after,
                            std::string_view correlation);
@@ -255,6 +261,9 @@ public:
   virtual void map_put(std::string_view map, std::string_view key, const typed_message& value) = 0;
   virtual void map_erase(std::string_view map, std::string_view key) = 0;
   virtual void map_clear(std::string_view map) = 0;
+  // These return keys of `actor_entries`. They throw `turn_error` for a bad argument.
+  static std::string map_prefix(std::string_view map);
+  static std::string map_key(std::string_view map, std::string_view key);
   // The values of maps that the handler has got. They last as long as the turn.
   [[nodiscard]] lent_messages& lent_values() const noexcept { return lent_values_; }
 
@@ -265,6 +274,7 @@ public:
   [[nodiscard]] std::shared_ptr<void>& memory() const { return *context().memory; }
   // The messages that wait because their turn threw, also `run_stopped`, come again at once.
   void retry_stopped() noexcept { retries_stopped_ = true; }
+  void set_wait(turn_wait how) noexcept { wait_ = how; }
   // Tells operators that the request of a workflow's step has failed `count` times. It is not part of the turn.
   void note_failed_attempt(std::string_view correlation, std::uint32_t count, std::string_view why) const;
   // Counts it in the metrics if the turn succeeds.
@@ -300,6 +310,7 @@ public:
   [[nodiscard]] bool remembers_caller() const noexcept { return remembers_caller_; }
   // The clients that got their one reply by `send`.
   [[nodiscard]] const std::vector<std::string>& served_callers() const noexcept { return served_callers_; }
+  [[nodiscard]] turn_wait waits() const noexcept { return wait_; }
   [[nodiscard]] bool retries_stopped() const noexcept { return retries_stopped_; }
   [[nodiscard]] const std::vector<run_event>& run_events() const noexcept { return run_events_; }
   [[nodiscard]] bool stashed() const noexcept { return stashed_; }
@@ -335,9 +346,6 @@ protected:
   // These throw `turn_error` for a bad argument.
   static void check_message(std::string_view exchange, std::string_view key, const typed_message& m);
   void check_map_value(std::string_view map, std::span<const std::byte> value) const;
-  // These return keys of `actor_entries`, and also throw.
-  static std::string map_prefix(std::string_view map);
-  static std::string map_key(std::string_view map, std::string_view key);
 
   const parts* context_ = nullptr;  // null outside of a node
   // The part of the outcome that an implementation sets.
@@ -375,6 +383,7 @@ private:
   std::vector<event> events_;
   std::vector<run_event> run_events_;
   mutable lent_messages lent_values_;
+  turn_wait wait_ = turn_wait::none;
   bool retries_stopped_ = false;
   mutable bool has_read_user_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;

@@ -68,8 +68,12 @@ public:
   void judge_only(std::set<std::uint32_t> steps) { judged_functions_ = std::move(steps); }
 
   void replay(const body& code, std::vector<history_entry> history, std::int64_t now);
-  void replay(std::vector<history_entry> history, std::int64_t now) override {
+  void replay(std::vector<history_entry> history, std::int64_t now) {
     replay(*code_, std::move(history), now);
+  }
+  [[nodiscard]] bool try_replay(std::vector<history_entry> history, std::int64_t now) override {
+    replay(std::move(history), now);
+    return true;
   }
   [[nodiscard]] bool try_deliver(history_entry end) override {
     const auto now = end.at;

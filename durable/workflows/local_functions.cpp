@@ -7,13 +7,13 @@
 #include "durable/calls/call_replies.hpp"
 #include "durable/kinds/kind_metrics.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/local_calls.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
-#include "durable/workflows/step_outputs.hpp"
 
 #include <algorithm>
 
@@ -58,110 +58,24 @@ struct function_attempt : running_call {
   value_ptr result;               // It is set before the attempt reports `done`.
 };
 
-class local_functions final : public local_calls, public function_host, calls::carrier {
+class local_functions final : public function_host, calls::carrier {
 public:
+  // A restart has ended all threads, so only those of an earlier leader may still run.
   local_functions(const local_call_slot& slot, const key_epochs* epochs)
-      : port_{slot.port},
+      : function_host{slot.port, epochs,
+                      epochs != nullptr && epochs->taken_over_at != 0 ? epochs->stop_by : 0},
         threads_{slot.threads},
-        simulated_{!threads_ && make_simulated_threads != nullptr ? make_simulated_threads(node_) : nullptr},
-        inherited_{std::max(epochs != nullptr ? epochs->used() : sequence{}, port_.scheduled->inherited)},
-        inherited_stop_{epochs != nullptr && epochs->taken_over_at != 0 ? epochs->stop_by : 0} {}
-
-  void enter(raw_turn& turn, const workflow_definition& workflow) {
-    now_ = {.turn = &turn, .workflow = &workflow};
+        simulated_{!threads_ && make_simulated_threads != nullptr ? make_simulated_threads(node_) : nullptr} {
   }
+  ~local_functions() override { calls_.clear(); }
 
-  // --- for the actor ---
+  void use(const workflow_definition& workflow) noexcept { workflow_ = &workflow; }
 
-  std::vector<sequence_range> poll() override {
-    if (is_woken_->exchange(false)) {
-      for (auto& [id, own] : functions_) update(own);
-    }
-    std::ranges::sort(unparked_, {}, &sequence_range::first);
-    return std::exchange(unparked_, {});
-  }
-
-  void collect_outputs(std::vector<outputs::due_part>& to) override {
-    for (const auto& [id, own] : functions_) collect_step_output(id, own.writer.get(), to);
-  }
-
-  void on_taken(const message_handler::answer& how) override {
-    const auto ended = std::exchange(now_, {});
-    if (how.what != message_handler::verdict::done) return;
-    if (ended.applied != nullptr) ended.applied->attempts.on_applied();
-    if (!ended.forgotten.empty()) forget(ended.forgotten);
-    while (how.is_forgotten && !functions_.empty()) forget(std::string{functions_.begin()->first});
-  }
-
-  void close() override {
-    is_closed_ = true;
-    for (auto& [id, own] : functions_) own.attempts.abandon();
-  }
-
-  [[nodiscard]] bool must_stay() const override {
-    return !unparked_.empty() || *is_woken_ || std::ranges::any_of(functions_, [](const auto& one) {
-      return one.second.had_overdue || !one.second.attempts.is_all_stored();
-    });
-  }
-
-  [[nodiscard]] bool has_parked() const override {
-    return std::ranges::any_of(functions_, [](const auto& one) { return !one.second.parked.empty(); });
-  }
-
-  // --- for the turn ---
-
-  void begin_turn(run_history& history) override {
-    now_.history = &history;
-    const auto& run = history.record;
-    const bool compensates =
-        run.state == run_state::compensating && history.closing.empty() && run.undo_count != 0;
-    if (std::exchange(nonce_, run.nonce) != run.nonce) replayed_.reset();
-    if (settled_ && (!compensates || settled_->nonce != run.nonce)) settled_.reset();
-    if (settled_ || !compensates || run.undo_count < sharing_min) return;
-    settled_ = std::make_unique<settled_history>(settled_history{run.nonce, history.read()});
-    settled_->steps = states_of(settled_->entries);
-  }
-
-  [[nodiscard]] const step_state* settled_step(std::uint32_t step) const override {
-    if (!settled_ || settled_->nonce != now_.history->record.nonce) return nullptr;
-    const auto& found = settled_->steps.at(step - 1);
-    return found.is_settled() ? &found : nullptr;
-  }
-
-  [[nodiscard]] bool is_waiting() const override { return now_.is_waiting; }
-
-  function_call& call_of(const std::string& id, std::uint32_t step) override {
-    const auto& message = now_.turn->context().message;
-    auto found = functions_.find(id);
-    if (found == functions_.end()) {
-      auto earlier = now_.history->attempts_of(step);
-      // The actor stays awake after an attempt was overdue, so this one belongs to an earlier leader or process.
-      if (std::exchange(earlier.overdue, 0) != 0)
-        earlier.stop_by = std::max(earlier.stop_by, inherited_stop_);
-      // The thread belongs to a handler that was replaced.
-      if (threads_ && threads_->is_running(name_of_call(*message.message))) {
-        earlier.may_have_effect = true;
-        earlier.stop_by = node_.now() + calls::closing_time_limit.count();
-      }
-      found = functions_.try_emplace(id, node_, static_cast<calls::carrier&>(*this), earlier).first;
-    }
-    if (message.at <= inherited_) found->second.attempts.state.on_unseen_attempt(inherited_stop_);
-    return found->second;
-  }
-
-  [[nodiscard]] std::size_t call_count() const override { return functions_.size(); }
-
-  std::function<void()> waker() override {
-    return [is_woken = is_woken_, run = port_.weak_from_this()] {
-      if (!is_woken->exchange(true)) wake_queue(run);
-    };
-  }
-
-  void start_attempt(const std::string& id, const step_spec& spec, calls::limit_use limit,
-                     const run_code* code) override {
+  void start_attempt(function_call& call, const std::string& id, const step_spec& spec,
+                     calls::limit_use limit, const run_code* code) override {
     // The next leader starts it.
     if (is_closed_) return;
-    auto& own = functions_.at(id);
+    auto& own = static_cast<function&>(call);
     const auto next = make_attempt(id, spec, own.attempts.state, find_function(spec.function_step, code));
     if (threads_) threads_->start_threads();
     note_end(own);
@@ -177,50 +91,37 @@ public:
     threads_ ? threads_->start(next) : run_without_threads(next);
   }
 
-  void await_attempts(const std::string& id) override {
-    const auto at = now_.turn->context().message.at;
-    functions_.at(id).parked.push_back({at, at});
-    now_.is_waiting = true;
-  }
-  void mark_applied(function_call& call) override { now_.applied = &call; }
-  void forget_attempts(const std::string& id) override { now_.forgotten = id; }
-
 private:
   struct function : function_call {
     using function_call::function_call;
     [[nodiscard]] value_ptr result() const override { return last->result; }
 
     std::shared_ptr<function_attempt> last{};
-    std::vector<sequence_range> parked{};
-    bool had_overdue = false, is_end_counted = false;
+    bool is_end_counted = false;
   };
-  // It lasts while one turn runs.
-  struct current_turn {
-    raw_turn* turn = nullptr;
-    const workflow_definition* workflow = nullptr;
-    run_history* history = nullptr;
-    bool is_waiting = false;
-    function_call* applied = nullptr;
-    std::string forgotten{};
-  };
-  // All steps of the code had ended when it was read. It saves each compensation a read of the history.
-  struct settled_history {
-    std::uint64_t nonce = 0;
-    std::vector<history_entry> entries;
-    std::vector<step_state> steps{};
-  };
+
+  std::unique_ptr<function_call> make_call(calls::record earlier, const delivery& message) override {
+    // The thread belongs to a handler that was replaced.
+    if (threads_ && threads_->is_running(name_of_call(*message.message))) {
+      earlier.may_have_effect = true;
+      earlier.stop_by = node_.now() + calls::closing_time_limit.count();
+    }
+    return std::make_unique<function>(node_, static_cast<calls::carrier&>(*this), earlier);
+  }
 
   [[nodiscard]] function_ptr find_function(std::uint32_t step, const run_code* code) {
     if (const auto* const live = static_cast<const execution*>(code); live != nullptr && live->functions()) {
       if (auto found = live->functions()->find(step)) return found;
     }
+    if (const auto nonce = now_.history->record.nonce; std::exchange(nonce_, nonce) != nonce)
+      replayed_.reset();
     if (auto found = replayed_ ? replayed_->find(step) : nullptr) return found;
     // Compensations start with the last one, so one replay finds all.
     auto entries = now_.history->read();
     entries.resize(length_for_step(entries, step));
     try {
-      replayed_ = functions_of(*make_execution(*now_.turn, *now_.workflow), std::move(entries), step,
-                               now_.turn->now());
+      replayed_ =
+          functions_of(*make_execution(*now_.turn, *workflow_), std::move(entries), step, now_.turn->now());
     } catch (const run_stopped& stopped) {
       run_turn::set_stop_reason(*now_.turn, stopped.what());
       throw;
@@ -242,7 +143,7 @@ private:
     out->timeout = state.rules.timeout;
     out->heartbeat_timeout = state.rules.heartbeat_timeout;
     out->queue = port_.weak_from_this();
-    out->is_queue_woken = is_woken_;
+    out->is_queue_woken = woken_flag();
     out->counts_after_stop = true;
     if (state.so_far().may_have_effect)
       out->earlier_progress = heartbeat_of(turn, id).value_or(call_heartbeat{}).progress;
@@ -274,7 +175,7 @@ private:
     };
     if (simulated_) return simulated_->start(call, run, waker());
     call->finish(run(), calls::attempt::code_state::ended);
-    *is_woken_ = true;
+    *woken_flag() = true;
   }
 
   void ask_to_stop(const calls::attempt& which) override {
@@ -283,11 +184,11 @@ private:
   }
   void drop(const calls::attempt& which) override { ask_to_stop(which); }
 
-  void update(function& own) {
+  void on_woken(function_call& call) override {
+    auto& own = static_cast<function&>(call);
     const auto& state = own.attempts.state;
     const auto overdue_before = state.so_far().overdue;
-    own.attempts.update();
-    own.had_overdue = own.had_overdue || state.so_far().overdue != 0;
+    own.update();
     const bool has_heartbeat = own.last && own.last->is_unsaved;
     if (has_heartbeat) {
       const auto last = own.last->take_progress(0);
@@ -307,33 +208,14 @@ private:
     log_failed_step(node_, actor_directory::name_of(port_.path), own.last->type, end->reason);
   }
 
-  void forget(const std::string& id) {
-    const auto found = functions_.extract(id);
-    if (!found) return;
-    note_end(found.mapped());
-    unpark(found.mapped());
-  }
+  void on_forgotten(function_call& call) override { note_end(static_cast<function&>(call)); }
 
-  void unpark(function& own) {
-    unparked_.insert(unparked_.end(), own.parked.begin(), own.parked.end());
-    own.parked.clear();
-  }
-
-  queue_port& port_;
   node_context& node_ = port_.origin->node;
   const std::shared_ptr<activity_threads> threads_;
   const std::unique_ptr<simulated_threads> simulated_;
-  // An earlier leader, or this node before a restart, may have started attempts for the messages up to this one.
-  const sequence inherited_;
-  const std::int64_t inherited_stop_;  // is 0 after a restart, which has ended all threads
-  const std::shared_ptr<std::atomic<bool>> is_woken_ = std::make_shared<std::atomic<bool>>(false);
-  std::vector<sequence_range> unparked_;
-  std::map<std::string, function> functions_;  // by the correlation ids of their steps
-  current_turn now_;
+  const workflow_definition* workflow_ = nullptr;  // that of the current turn
   std::uint64_t nonce_ = 0;
   std::shared_ptr<const function_table> replayed_;  // for `nonce_`
-  std::unique_ptr<settled_history> settled_;
-  bool is_closed_ = false;
 };
 
 }  // namespace
@@ -343,7 +225,7 @@ function_host& local_functions_of(raw_turn& turn, const workflow_definition& wor
   expects(slot != nullptr, "a run in the node has a place for its functions");
   if (!slot->calls) slot->calls = std::make_unique<local_functions>(*slot, turn.context().epochs);
   auto& own = static_cast<local_functions&>(*slot->calls);
-  own.enter(turn, workflow);
+  own.use(workflow);
   return own;
 }
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "durable/calls/attempt.hpp"
-#include "durable/workflows/run_host.hpp"
+#include "durable/workflows/function_host.hpp"
 
 namespace posthorn {
 struct running_call;

@@ -23,7 +23,7 @@ public:
   }
 
   std::vector<history_entry> plan(bool was_cancelled) {
-    if (!try_repeating({})) throw run_stopped{mismatch_};
+    if (!try_repeating({}) && !is_waiting_) throw run_stopped{mismatch_};
     if (was_cancelled) return std::move(kept_);
     if (last_ == 0) return {all_.front()};
     std::vector<std::size_t> failures;
@@ -37,6 +37,8 @@ public:
     return std::move(kept_);
   }
 
+  [[nodiscard]] bool is_waiting() const noexcept { return is_waiting_; }
+
 private:
   static constexpr unsigned replays_max = 100;
 
@@ -49,6 +51,7 @@ private:
 
   // Drops these outcomes, if the code still reaches all others. Entries after the last outcome may go with them.
   bool try_repeating(std::span<const std::size_t> outcomes) {
+    if (is_waiting_) return false;
     auto dropped = dropped_;
     dropped.insert(outcomes.begin(), outcomes.end());
     std::vector<history_entry> entries;
@@ -57,7 +60,8 @@ private:
     }
     const auto probe = code_();
     try {
-      probe->replay(entries, all_[last_].at);
+      is_waiting_ = !probe->try_replay(entries, all_[last_].at);
+      if (is_waiting_) return false;
     } catch (const run_stopped& stopped) {
       mismatch_ = stopped.what();
       if (probe->matched_count() < last_ + 1 - dropped.size()) return false;
@@ -73,16 +77,20 @@ private:
   std::vector<history_entry> all_, kept_;
   std::size_t last_ = 0;  // the position of the last outcome in `all_`
   std::set<std::size_t> dropped_;
-  bool code_ends_ = true;
+  bool code_ends_ = true, is_waiting_ = false;
   unsigned replay_count_ = 0;
   std::string mismatch_;
 };
 
 }  // namespace
 
-std::vector<history_entry> plan_retry(const code_maker& code, const std::vector<history_entry>& history,
-                                      bool was_cancelled) {
-  return with_late_entries(retry_planner{code, history}.plan(was_cancelled), history);
+std::optional<std::vector<history_entry>> plan_retry(const code_maker& code,
+                                                     const std::vector<history_entry>& history,
+                                                     bool was_cancelled) {
+  retry_planner planner{code, history};
+  auto kept = planner.plan(was_cancelled);
+  if (planner.is_waiting()) return std::nullopt;
+  return with_late_entries(std::move(kept), history);
 }
 
 std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,

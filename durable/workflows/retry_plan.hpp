@@ -15,10 +15,10 @@
 namespace posthorn::workflows {
 
 // A repeated call keeps its id, and so its idempotency key, unless a refusal proves that it had no effect. A cancelled run repeats only what
-// was withdrawn. Throws `run_stopped` if the code does not match the history.
-[[nodiscard]] std::vector<history_entry> plan_retry(const code_maker& code,
-                                                    const std::vector<history_entry>& history,
-                                                    bool was_cancelled);
+// was withdrawn. Throws `run_stopped` if the code does not match the history. Returns nullopt if a replay waits for a worker.
+[[nodiscard]] std::optional<std::vector<history_entry>> plan_retry(const code_maker& code,
+                                                                   const std::vector<history_entry>& history,
+                                                                   bool was_cancelled);
 // Completes a part of the history: its ended steps get their late entries, and its refused calls lose their ids.
 [[nodiscard]] std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,
                                                            const std::vector<history_entry>& history);

@@ -1,15 +1,14 @@
 // The part of a run's turn that applies the decisions about the attempts of a function: a step or a compensation that
 // a worker or a thread of the node runs.
 //
-// The run sends itself a message for each attempt, which arrives when the step is durable. That message is parked while
-// the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the next attempt.
-// Under a limit, its turn only asks for a permit, and the offer takes its place.
+// The turn that opens a function puts its record into the run's own mailbox, where it arrives when the step is durable.
+// It is parked while the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the
+// next attempt. Under a limit, its turn only asks for a permit, and the offer takes its place.
 #include "broker/node_context.hpp"
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/message_handler.hpp"
-#include "durable/turns/remote_turns.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/local_functions.hpp"
 #include "durable/workflows/run_turn.hpp"
@@ -34,18 +33,19 @@ step_outcome outcome_of_call(const function_call& call, const decision& last) {
 
 constexpr auto awaited_limits = run_steps::awaited_limits;
 
-std::string ticket_of(const std::string& id) { return id + std::string{run_steps::attempt_suffix}; }
+// The turn of a function's attempt has the correlation id by which its limit knows it.
+std::string_view ticket_of(const raw_turn& turn) { return turn.correlation_id().value_or(""); }
 
-void wait_at_limit(raw_turn& turn, const std::string& id, const step_spec& spec) {
+void wait_at_limit(raw_turn& turn, const step_spec& spec) {
   const auto& limit = spec.options.limit_or(spec.name);
   const auto flat = flat_record<stored_workflow::Value>(
       limit.size(), [&limit](auto out) { out.setBody(data_reader(std::as_bytes(std::span{limit}))); });
-  turn.map_put(awaited_limits, ticket_of(id), {type_text(capnp::typeId<stored_workflow::Value>()), flat});
-  permits::wait(turn, limit, spec.options.limit_key, ticket_of(id));
+  turn.map_put(awaited_limits, ticket_of(turn), {type_text(capnp::typeId<stored_workflow::Value>()), flat});
+  permits::wait(turn, limit, spec.options.limit_key, ticket_of(turn));
 }
 
-void leave_awaited_limit(raw_turn& turn, const std::string& id) {
-  const auto ticket = ticket_of(id);
+void leave_awaited_limit(raw_turn& turn) {
+  const auto ticket = ticket_of(turn);
   if (const auto offer = permits::offer_in(turn.message())) return permits::leave(turn, offer->limit, ticket);
   const auto found = turn.map_get(awaited_limits, ticket);
   if (!found) return;
@@ -60,24 +60,28 @@ void leave_awaited_limit(raw_turn& turn, const std::string& id) {
 void run_turn::use_local_functions() {
   if (functions_ != nullptr) return;
   functions_ = &local_functions_of(turn_, workflow_);
-  functions_->begin_turn(history_);
+  functions_->begin_turn(turn_, history_);
 }
 
-void run_turn::on_local_attempt(std::uint32_t step, const std::string& id) {
+function_call& run_turn::call_of(std::string_view id, std::uint32_t step) {
+  return functions_->call_of(id, step, turn_.context().message, *turn_.context().entries);
+}
+
+void run_turn::await_attempts(function_call& call) {
+  functions_->park(call, turn_.context().message.at);
+  turn_.set_wait(turn_wait::parked);
+}
+
+void run_turn::on_attempt(const step_id& of) {
   use_local_functions();
-  on_attempt(step, id);
-  if (is_waiting()) throw turn_waits{message_handler::verdict::parked};
-}
-
-void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
-  if (id.size() + run_steps::attempt_suffix.size() > actor_entry::key_size_max) return;
-  if (permits::offer_in(turn_.message())) turn_.map_erase(awaited_limits, ticket_of(id));
+  const auto id = of.of_reply;
+  const auto step = of.step;
+  if (ticket_of(turn_).size() > actor_entry::key_size_max) return;
+  if (permits::offer_in(turn_.message())) turn_.map_erase(awaited_limits, ticket_of(turn_));
   // A replay in this turn may continue the run as new.
-  const auto is_current = [this, nonce = run_.nonce, was_current = id == steps_.correlation_of(step)] {
-    return was_current && run_.nonce == nonce;
-  };
+  const auto is_current = [&] { return of.nonce == run_.nonce; };
   // The host has to learn of a message from before a restart, even if this turn waits for the code.
-  auto& call = functions_->call_of(id, step);
+  auto& call = call_of(id, step);
   if (call.heartbeat && is_current() && call.heartbeat != heartbeat_of(turn_, id)) {
     store_heartbeat(turn_, id, *call.heartbeat);
     // A turn that is parked stores nothing, so another message waits for the attempt.
@@ -108,35 +112,27 @@ void run_turn::on_attempt(std::uint32_t step, const std::string& id) {
       return outcome ? end_compensation(std::move(*outcome)) : void();
     }
   }
-  leave_awaited_limit(turn_, id);
-  functions_->forget_attempts(id);
+  leave_awaited_limit(turn_);
+  functions_->mark_forgotten(id);
 }
 
 // The message of an attempt is older than its result, which must not overtake the messages that came meanwhile.
 bool run_turn::must_queue_result(function_call& call) const {
-  if (call.attempts.pending().what < decision::type::succeed || std::exchange(call.is_result_in_order, true))
-    return false;
-  const auto* const box = turn_.context().when.box;
-  return box != nullptr && box->whole_count() > functions_->call_count();
+  if (call.attempts.pending().what < decision::type::succeed) return false;
+  const bool is_ahead = functions_->is_result_ahead(call, turn_.context().when.box);
+  call.is_result_in_order = true;
+  return is_ahead;
 }
 
 std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const step_spec& spec,
                                                    const run_code* code) {
   using type = decision::type;
   const auto id = steps_.correlation_of(step);
-  auto& call = functions_->call_of(id, step);
+  auto& call = call_of(id, step);
   if (!call.stop_reason.empty()) stop_without_code(call.stop_reason);
   auto& attempts = call.attempts;
   if (attempts.is_due()) {
-    const auto& own = spec.policy;
-    attempts.state.rules = {own.attempts,
-                            own.retry_min,
-                            own.retry_max,
-                            own.timeout,
-                            spec.options.heartbeat_timeout,
-                            0,
-                            0,
-                            attempts.state.rules.stop_time};
+    call.set_rules(spec);
     if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, functions_->waker());
   }
   calls::limit_use limit{spec.options, spec.name, turn_.context().kind.name};
@@ -145,9 +141,9 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   if (!next.reason.empty())
     turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (next.what == type::reject ? 1 : 0),
                               next.reason);
-  if (next.what == type::start) functions_->start_attempt(id, spec, std::move(limit), code);
+  if (next.what == type::start) functions_->start_attempt(call, id, spec, std::move(limit), code);
   if (next.what == type::wait || next.what == type::start) {
-    functions_->await_attempts(id);
+    await_attempts(call);
     return std::nullopt;
   }
   const bool is_last = next.what >= type::succeed;
@@ -161,7 +157,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
                                  : so_far.overdue != 0 || so_far.stop_by > turn_.context().when.now;
   if (is_last && (!has_open_ends || spec.kind == step_kind::compensate)) {
     steps_.mark_settled(step);
-    functions_->forget_attempts(id);
+    functions_->mark_forgotten(id);
   } else {
     // The run may sleep now, and must not forget its attempts.
     if (so_far.may_have_effect) history_.set_attempts(step, so_far);
@@ -169,7 +165,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   }
   if (is_last) return outcome_of_call(call, next);
   if (next.what == type::ask_for_permit) {
-    wait_at_limit(turn_, id, spec);
+    wait_at_limit(turn_, spec);
   } else {
     steps_.ask_for_attempt(step, std::chrono::milliseconds{next.until - turn_.context().when.now});
   }
@@ -179,18 +175,18 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
 void run_turn::close_function(const history_entry& closing) {
   using type = decision::type;
   const auto id = steps_.correlation_of(closing.step);
-  auto& call = functions_->call_of(id, closing.step);
+  auto& call = call_of(id, closing.step);
   const auto& so_far = call.attempts.state.so_far();
   const auto next = has_defect("cancel_forgotten") ? decision{type::close} : call.attempts.cancel();
-  if (next.what == type::wait && next.until == 0) return functions_->await_attempts(id);
-  leave_awaited_limit(turn_, id);
+  if (next.what == type::wait && next.until == 0) return await_attempts(call);
+  leave_awaited_limit(turn_);
   if (next.what == type::wait) {
     const std::chrono::milliseconds left{next.until - turn_.context().when.now};
     history_.set_attempts(closing.step, so_far);
     steps_.wait_for_closing(closing.step, turn_.now() + (left + calls::closing_time_limit).count());
     return steps_.ask_for_attempt(closing.step, left);
   }
-  functions_->forget_attempts(id);
+  functions_->mark_forgotten(id);
   if (next.what == type::close_unknown)
     return close_step(closing, {step_end::unknown, nullptr, std::string{unconfirmed_reason}});
   if (const auto& last = call.attempts.pending(); last.what >= type::retry)

@@ -45,8 +45,7 @@ bool run_turn::must_defer_cancellation() {
 void run_turn::defer_cancellation(const std::string& why) {
   run_.cleanup = run_cleanup::deferred;
   run_.failure = why;
-  turn_.post_status(turn_.self(), requests::due_type,
-                    {requests::correlation_for(turn_.self(), requests::step_prefix, cancellation_id)});
+  turn_.post_step(steps_.correlation_of(0, step_id::role::cancellation));
 }
 
 void run_turn::on_deferred_cancellation() {

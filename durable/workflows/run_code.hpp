@@ -2,7 +2,7 @@
 // Outcomes go in, and new history entries come out.
 //
 // Threads   the handler's.
-// Errors    `run_stopped`, after which only the new entries are of use; `turn_waits` if a worker has to answer first.
+// Errors    `run_stopped`, after which only the new entries are of use.
 #pragma once
 
 #include "durable/workflows/attributes.hpp"
@@ -21,13 +21,9 @@ public:
   run_code(const run_code&) = delete;
   run_code& operator=(const run_code&) = delete;
 
+  // These two return false, and make the turn wait, if a worker has to answer first.
   // `now` is the time of the steps that the code starts after the history.
-  virtual void replay(std::vector<history_entry> history, std::int64_t now) = 0;
-  // These two may return false instead of throwing `turn_waits`. See `run_host::is_waiting`.
-  [[nodiscard]] virtual bool try_replay(std::vector<history_entry> history, std::int64_t now) {
-    replay(std::move(history), now);
-    return true;
-  }
+  [[nodiscard]] virtual bool try_replay(std::vector<history_entry> history, std::int64_t now) = 0;
   // Ends an open step with this entry, and runs the code until it waits again.
   [[nodiscard]] virtual bool try_deliver(history_entry end) = 0;
   // Returns null if the step is not open.
@@ -51,7 +47,7 @@ public:
   // Throws `run_stopped`.
   virtual void stop(const std::string& why) = 0;
 
-  // After `turn_waits`, the code returns to its last checkpoint, because the turn runs again.
+  // If the turn has to wait, the code returns to its last checkpoint, because the turn runs again.
   virtual void set_checkpoint() {}
   virtual void restore_checkpoint() {}
 };

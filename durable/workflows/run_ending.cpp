@@ -425,7 +425,7 @@ void run_turn::rewrite_history(std::vector<history_entry> entries) {
   }
 }
 
-// Returns false if the code does not match the history.
+// Returns false if the code does not match the history. It may leave the turn waiting.
 bool run_turn::restart() {
   auto entries = history_.read();
   if (run_.restart == run_restart::anew) {
@@ -442,15 +442,17 @@ bool run_turn::restart() {
   } else if (run_.restart == run_restart::reset) {
     cut_history(entries);
   } else {
+    std::optional<std::vector<history_entry>> plan;
     try {
-      entries = plan_retry([this] { return make_code(/*is_probe=*/true); }, entries, run_.is_cancelled);
+      plan = plan_retry([this] { return make_code(/*is_probe=*/true); }, entries, run_.is_cancelled);
     } catch (const run_stopped& stopped) {
       if (text_property(turn_.message().properties(), property::type) == requests::retry_type)
         throw permanent_failure{stopped.what()};
       run_.warning = std::string{"it cannot be retried: "} + stopped.what();
       return false;
     }
-    rewrite_history(std::move(entries));
+    if (!plan) return true;
+    rewrite_history(std::move(*plan));
   }
   run_.state = run_state::running;
   const auto how = std::exchange(run_.restart, run_restart::none);

@@ -78,7 +78,7 @@ void run_turn::on_due(run_code& code, std::uint32_t step) {
   due_step_ = 0;
   // Earlier events have used up this turn.
   if (!is_waiting() && run_.state == run_state::running && code.find_open(step) != nullptr)
-    turn_.post_status(turn_.self(), requests::due_type, {turn_.correlation_id().value_or("")});
+    turn_.post_step(turn_.correlation_id().value_or(""));
 }
 
 step_outcome run_turn::outcome_at_deadline(const step_spec& spec) {

@@ -4,6 +4,7 @@
 #include "broker/node_context.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/state/actor_entries.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/execution.hpp"
 #include "durable/workflows/step_keys.hpp"
@@ -618,8 +619,8 @@ bool run_history::has_undo_of(std::uint32_t step) const {
                              [step](const auto& one) { return entry_in(one.value).spec.undoes == step; });
 }
 
-calls::record run_history::attempts_of(std::uint32_t step) const {
-  const auto found = turn_.map_get(attempt_map, numbered_key(step));
+calls::record attempts_of(const actor_entries& entries, std::uint32_t step) {
+  const auto found = entries.get(raw_turn::map_key(attempt_map, numbered_key(step)));
   if (!found) return {};
   auto reader = record_reader(*found);
   const auto in = reader.getRoot<stored::Attempts>();

@@ -177,7 +177,6 @@ public:
   [[nodiscard]] bool has_undo_of(std::uint32_t step) const;
 
   // A function has a stored record once one of its attempts may have had an effect.
-  [[nodiscard]] calls::record attempts_of(std::uint32_t step) const;
   void set_attempts(std::uint32_t step, const calls::record& attempts);
 
   run_record record;
@@ -188,6 +187,9 @@ public:
 private:
   raw_turn& turn_;
 };
+
+// Returns what `set_attempts` has stored among a run's entries.
+[[nodiscard]] calls::record attempts_of(const actor_entries& entries, std::uint32_t step);
 
 // Returns ", after step 3 (call 'card')" or ", before its first step".
 [[nodiscard]] std::string last_step_in_words(const run_history& history);

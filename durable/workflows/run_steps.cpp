@@ -21,8 +21,6 @@
 #include "mailbox/routing/topology.hpp"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 
 namespace posthorn::workflows {
 
@@ -48,14 +46,6 @@ history_entry closing_entry_of(const history_entry& ended) {
 }
 
 }  // namespace
-
-std::string run_steps::correlation_of(std::uint32_t step) const {
-  std::array<char, 32> text{};
-  auto* end = std::to_chars(text.data(), &text[20], history_.record.nonce).ptr;
-  *end++ = '.';
-  end = std::to_chars(end, &text.back(), step).ptr;
-  return requests::correlation_for(turn_.self(), requests::step_prefix, {text.data(), end});
-}
 
 // A call and its cancellation must reach the same queue of an activity, which a router would not ensure.
 std::string run_steps::receiver_of(const step_spec& spec) const {
@@ -186,15 +176,12 @@ void run_steps::add_child_headers(const history_entry& start, bool is_retry, fie
            field_value::of_long(static_cast<std::int64_t>(run.continuations)));
 }
 
-void run_steps::ask_for_resend() {
-  turn_.post_status(turn_.self(), requests::due_type,
-                    {requests::correlation_for(turn_.self(), requests::step_prefix, resend_id)});
-}
+void run_steps::ask_for_resend() { turn_.post_step(correlation_of(0, step_id::role::resend)); }
 
 void run_steps::ask_for_attempt(std::uint32_t step, std::chrono::milliseconds after) {
-  const auto correlation = correlation_of(step).append(attempt_suffix);
-  if (after.count() > 0) return turn_.remind_step(attempt_reminder_of(step), after, correlation);
-  turn_.post_status(turn_.self(), requests::due_type, {correlation});
+  const auto correlation = correlation_of(step, step_id::role::attempt);
+  after.count() > 0 ? turn_.remind_step(attempt_reminder_of(step), after, correlation)
+                    : turn_.post_step(correlation);
 }
 
 void run_steps::resend() {
@@ -322,7 +309,7 @@ void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool kee
 
 void run_steps::wait_for_closing(std::uint32_t step, std::int64_t until) {
   turn_.remind_step(reminder_of(step), std::chrono::milliseconds{std::max(until, turn_.now()) - turn_.now()},
-                    correlation_of(step).append(overdue_suffix));
+                    correlation_of(step, step_id::role::overdue));
 }
 
 void run_steps::close(const history_entry& closing, step_outcome how) {

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "durable/workflows/run_history.hpp"
+#include "durable/workflows/step_id.hpp"
 
 #include <map>
 #include <string>
@@ -26,18 +27,15 @@ namespace posthorn::workflows {
 
 class run_steps {
 public:
-  // The rest of the correlation id of the message that tries the unsent steps again.
-  static constexpr std::string_view resend_id = "resend";
-  // It follows the correlation id of a closing call when its time limit has passed.
-  static constexpr std::string_view overdue_suffix = ".overdue";
-  // It follows that of a function in the message by which the run starts or checks its attempts.
-  static constexpr std::string_view attempt_suffix = ".attempt";
   // This map names the limit of each function that waits for an offer. The keys are the correlation ids of the offers.
   static constexpr std::string_view awaited_limits = "limits";
 
   run_steps(raw_turn& turn, run_history& history) : turn_{turn}, history_{history} {}
 
-  [[nodiscard]] std::string correlation_of(std::uint32_t step) const;
+  [[nodiscard]] std::string correlation_of(std::uint32_t step,
+                                           step_id::role what = step_id::role::reply) const {
+    return step_id::text_of(turn_.self(), what, history_.record.nonce, step);
+  }
   [[nodiscard]] std::string receiver_of(const step_spec& spec) const;
   // Gives a step its time, its deadline and its receiver, and a call id unless it has one.
   void address(history_entry& start) const;
@@ -54,14 +52,14 @@ public:
   // Returns false for a compensation to a queue, from which no reply comes.
   [[nodiscard]] bool gets_reply(const step_spec& spec) const;
 
-  // The turn of the message with `resend_id`. Throws if the first unsent step still cannot be sent.
+  // The turn of `step_id::role::resend`. Throws if the first unsent step still cannot be sent.
   void resend();
 
   // These repeat a message that a loss of data has dropped.
   void send_again(const history_entry& start) { post(start, start.at == history_.record.retried_at); }
   void cancel_again(const history_entry& start);
 
-  // Sends the message with `attempt_suffix`, at once or by a reminder.
+  // Puts the record of an open function into the run's mailbox, at once or by a reminder.
   void ask_for_attempt(std::uint32_t step, std::chrono::milliseconds after = {});
   // No attempt of this function is running, so its end needs no cancellation.
   void mark_settled(std::uint32_t step) noexcept { settled_ = step; }

@@ -13,7 +13,6 @@
 #include "durable/turns/json_bodies.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/local_calls.hpp"
-#include "durable/turns/remote_turns.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
@@ -23,7 +22,6 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 namespace posthorn::workflows {
@@ -44,11 +42,12 @@ std::unique_ptr<execution> make_execution(const raw_turn& turn, const workflow_d
                  /*is_check=*/false, turn.context().kind.hooks});
 }
 
-run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow)
-    : turn_{turn}, workflow_{workflow}, history_{turn} {
+run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow, run_host* host)
+    : turn_{turn}, workflow_{workflow}, host_{host}, history_{turn} {
   const auto* const local = turn.context().functions;
   if (host_ != nullptr) {
-    host_->begin_turn(history_);
+    functions_ = &host_->functions();
+    functions_->begin_turn(turn_, history_);
   } else if (local != nullptr && (local->calls || run_.undo_count >= sharing_min)) {
     use_local_functions();
   }
@@ -83,9 +82,7 @@ void run_turn::stop_without_code(const std::string& why) {
   throw run_stopped{reason};
 }
 
-void run_turn::wake_later() {
-  turn_.post_status(turn_.self(), requests::due_type, {steps_.correlation_of(0)});
-}
+void run_turn::wake_later() { turn_.post_step(steps_.correlation_of(0)); }
 
 void run_turn::with_execution(const std::function<void(run_code&)>& work, bool is_new) {
   use_execution(work, is_new, /*catches_up=*/false);
@@ -103,14 +100,14 @@ void run_turn::use_execution(const std::function<void(run_code&)>& work, bool is
   if (!kept->stop_reason.empty()) throw run_stopped{kept->stop_reason};
   if (const auto crash = turn_.context().when.crash; !crash.empty())
     stop_without_code(std::string{crash} + last_step_in_words(history_));
-  if (host_ != nullptr && !is_new && host_->is_behind()) throw turn_waits{message_handler::verdict::parked};
+  if (host_ != nullptr && !is_new && host_->is_behind()) return turn_.set_wait(turn_wait::parked);
   auto code = std::move(kept->code);
   const bool replays = !code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count;
   const auto nonce = run_.nonce;
   const auto entry_count = run_.entry_count;
   const auto first_deadline = first_deadline_ = replays ? 0 : kept->first_deadline;
   const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
-  bool has_taken_message = is_new, has_replayed = false, has_checkpoint = false;
+  bool has_taken_message = is_new, has_checkpoint = false;
   // A replay that has added nothing need not be repeated when the turn runs again.
   const auto keep_checkpoint = [&] {
     if (!has_checkpoint) return;
@@ -121,15 +118,16 @@ void run_turn::use_execution(const std::function<void(run_code&)>& work, bool is
     if (replays) {
       code = make_code(/*is_probe=*/false);
       if (!code->try_replay(history_.read(), turn_.now())) {
-        // Only the turn that starts a run is sure to end with this call.
-        if (turn_.state_bytes().empty()) return;
-        throw turn_waits{};
+        if (!is_new || turn_.waits() != turn_wait::parked) return;
+        // A run starts without a worker, too, so that operators can list and cancel it.
+        turn_.set_wait(turn_wait::none);
+        history_.save();
+        return wake_later();
       }
-      has_replayed = true;
       if (host_ == nullptr) run_.release.clear();
       // Events that wait are left to `work`, so that the replay is kept while a worker runs them.
       advance(*code, work ? 0 : events_per_turn);
-      if (is_waiting()) throw turn_waits{};
+      if (is_waiting()) return;
     }
     code->set_checkpoint();
     has_checkpoint = run_.entry_count == entry_count;
@@ -138,14 +136,6 @@ void run_turn::use_execution(const std::function<void(run_code&)>& work, bool is
     has_taken_message = true;
     if (work && goes_on() && !is_waiting()) work(*code);
     if (is_waiting()) return keep_checkpoint();
-  } catch (const turn_waits& waits) {
-    // A run starts without a worker, too, so that operators can list and cancel it.
-    if (is_new && !has_replayed && waits.how == message_handler::verdict::parked) {
-      history_.save();
-      return wake_later();
-    }
-    keep_checkpoint();
-    throw;
   } catch (const run_stopped& stopped) {
     const bool records = has_taken_message && code->has_stopped() && !has_defect("outcome_lost");
     if (records) record_before_stop(*code);
@@ -194,28 +184,21 @@ void run_turn::on_reply() {
     return stop_reason(turn_).empty() ? turn_.forget() : void();
   }
   if (take_heartbeat(turn_, run_) || take_step_output(turn_, history_)) return;
-  auto correlation = turn_.correlation_id().value_or("");
-  const bool is_overdue = correlation.ends_with(run_steps::overdue_suffix);
-  if (is_overdue) correlation.remove_suffix(run_steps::overdue_suffix.size());
-  const bool is_attempt = correlation.ends_with(run_steps::attempt_suffix);
-  if (is_attempt) correlation.remove_suffix(run_steps::attempt_suffix.size());
-  const auto rest = requests::rest_of(correlation, turn_.self(), requests::step_prefix);
+  using role = step_id::role;
+  const auto id = step_id::in(turn_.self(), turn_.correlation_id().value_or(""));
+  const auto step = id.step;
+  const bool is_overdue = id.what == role::overdue;
   // A sender that may only reply can end no step but a request to a queue, which a router may have chosen.
   const bool is_reply_only = requests::options::of(turn_.message().properties()).is_reply_only;
   const auto may_end = [&](const step_spec& spec) {
     return !is_reply_only ||
            (spec.kind == step_kind::ask && (spec.name.starts_with("routers/") || !turn_.is_actor(spec.name)));
   };
-  if (is_reply_only && (is_overdue || is_attempt)) return;
-  if (rest == run_steps::resend_id) return is_reply_only ? void() : on_resend();
-  if (rest == cancellation_id) return is_reply_only ? void() : on_deferred_cancellation();
-  std::uint32_t step = 0;
-  const auto digits = rest.substr(rest.find('.') + 1);
-  std::from_chars(digits.data(), digits.data() + digits.size(), step);
-  if (is_attempt)
-    return host_ != nullptr ? on_attempt(step, std::string{correlation})
-                            : on_local_attempt(step, std::string{correlation});
-  if (correlation != steps_.correlation_of(step)) return;
+  if (is_reply_only && id.what != role::reply) return;
+  if (id.what == role::resend) return on_resend();
+  if (id.what == role::cancellation) return on_deferred_cancellation();
+  if (id.what == role::attempt) return on_attempt(id);
+  if (id.nonce != run_.nonce) return;
   if (run_.begins_at != 0) return step == 0 && !is_reply_only ? end_delay() : void();
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
     const bool is_due = text_property(turn_.message().properties(), property::type) == requests::due_type;
@@ -232,7 +215,7 @@ void run_turn::on_reply() {
     };
     is_due ? with_execution(end_step) : with_execution_for_outcome(end_step);
     // Otherwise, an earlier event or changed code may have ended the step in this turn.
-    if (was_open || is_waiting() || correlation != steps_.correlation_of(step)) return;
+    if (was_open || is_waiting() || id.nonce != run_.nonce) return;
   }
   if (const auto closing = history_.closing.find(step))
     return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
@@ -275,7 +258,7 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
   if (is_overdue) {
     // A late result has waited for an earlier attempt. The undo still needs it.
     const auto* const call = closing.spec.kind == step_kind::function && functions_ != nullptr
-                                 ? &functions_->call_of(steps_.correlation_of(closing.step), closing.step)
+                                 ? &call_of(steps_.correlation_of(closing.step), closing.step)
                                  : nullptr;
     const bool has_result =
         call != nullptr && call->attempts.pending().what == calls::decision::type::succeed;

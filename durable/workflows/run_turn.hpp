@@ -35,7 +35,6 @@ struct workflow_definition {
   std::uint64_t input_type = 0;
   execution::body code{};
   std::chrono::milliseconds retention = std::chrono::days{7};
-  run_host* host = nullptr;  // takes the place of `code` for one run in workers
   id_reuse reuse = id_reuse::join;
   revision_map revisions{};
 };
@@ -48,7 +47,8 @@ class run_turn {
 public:
   static constexpr std::size_t callers_max = 100, signals_max = 10'000, updates_max = 1000;
 
-  run_turn(raw_turn& turn, const workflow_definition& workflow);
+  // A host takes the place of the workflow's code.
+  run_turn(raw_turn& turn, const workflow_definition& workflow, run_host* host = nullptr);
 
   // Each turn calls one of these.
   void on_start(value input);
@@ -79,8 +79,6 @@ private:
 
   // Its step is 0. It starts the code after a delay or a continuation, and forgets a run that has ended.
   static constexpr std::string_view run_reminder = "run";
-  // The rest of the correlation id of the message that holds the place of a deferred cancellation.
-  static constexpr std::string_view cancellation_id = "cancel";
   // A run that may still owe an undo is kept for at least this long.
   static constexpr std::chrono::milliseconds doubt_retention = std::chrono::days{30};
 
@@ -90,7 +88,7 @@ private:
   // The same for a turn that brings the outcome of a step. The code first gets the events that count before it.
   void with_execution_for_outcome(const std::function<void(run_code&)>& work);
   void use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up);
-  [[nodiscard]] bool is_waiting() const { return functions_ != nullptr && functions_->is_waiting(); }
+  [[nodiscard]] bool is_waiting() const { return turn_.waits() != turn_wait::none; }
   [[nodiscard]] std::unique_ptr<run_code> make_code(bool is_probe) const;
   [[nodiscard]] std::int64_t event_time() const {
     return host_ != nullptr ? host_->event_time() : turn_.now();
@@ -179,8 +177,9 @@ private:
 
   // --- run_attempts.cpp ---
   void use_local_functions();
-  void on_local_attempt(std::uint32_t step, const std::string& id);
-  void on_attempt(std::uint32_t step, const std::string& id);
+  [[nodiscard]] function_call& call_of(std::string_view id, std::uint32_t step);
+  void await_attempts(function_call& call);
+  void on_attempt(const step_id& of);
   // Returns the outcome of an open function after its last attempt.
   [[nodiscard]] std::optional<step_outcome> next_attempt(std::uint32_t step, const step_spec& spec,
                                                          const run_code* code);
@@ -213,8 +212,8 @@ private:
 
   raw_turn& turn_;
   const workflow_definition& workflow_;
-  run_host* const host_ = workflow_.host;
-  function_host* functions_ = host_;  // For code in the node, it is null until the run needs it.
+  run_host* const host_;
+  function_host* functions_ = nullptr;  // For code in the node, it is null until the run needs it.
   run_history history_;
   run_record& run_ = history_.record;
   run_steps steps_{turn_, history_};

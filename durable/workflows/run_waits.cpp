@@ -37,9 +37,9 @@ public:
   }
 
   void on_answer(const open_wait& wait, request_state state) {
-    const auto rest = requests::rest_of(wait.correlation, turn_.self(), requests::step_prefix);
-    const auto number = leading_number(rest.substr(rest.find('.') + 1));
-    if (wait.correlation != steps_.correlation_of(number) && wait.correlation != ticket_of(number)) return;
+    const auto id = step_id::in(turn_.self(), wait.correlation);
+    if (id.nonce != history_.record.nonce || id.what > step_id::role::attempt) return;
+    const auto number = id.step;
     if (state == request_state::present && !history_.closing.find(number)) return;
     const auto entries = history_.read();
     const auto step = states_of(entries).at(number - 1);
@@ -69,7 +69,7 @@ private:
   }
 
   [[nodiscard]] std::string ticket_of(std::uint32_t step) const {
-    return steps_.correlation_of(step).append(run_steps::attempt_suffix);
+    return steps_.correlation_of(step, step_id::role::attempt);
   }
 
   // Other closing steps end by a reminder.

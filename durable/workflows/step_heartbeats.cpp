@@ -6,11 +6,10 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_history.hpp"
+#include "durable/workflows/step_id.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <boost/json/array.hpp>
-
-#include <charconv>
 
 namespace posthorn::workflows {
 
@@ -21,11 +20,6 @@ constexpr std::string_view heartbeat_map = "heartbeats";
 
 std::string_view heartbeat_key(const raw_turn& turn, std::string_view id) {
   return requests::rest_of(id, turn.self(), requests::step_prefix);
-}
-
-std::string id_of_step(const raw_turn& turn, const run_record& run, std::uint32_t step) {
-  return requests::correlation_for(turn.self(), requests::step_prefix,
-                                   std::to_string(run.nonce) + '.' + std::to_string(step));
 }
 
 }  // namespace
@@ -54,15 +48,12 @@ void store_heartbeat(raw_turn& turn, std::string_view id, const call_heartbeat& 
 bool take_heartbeat(raw_turn& turn, const run_record& run) {
   const auto properties = turn.message().properties();
   if (text_property(properties, property::type) != requests::heartbeat_type) return false;
-  const auto id = turn.correlation_id().value_or("");
-  const auto digits = id.substr(id.rfind('.') + 1);
-  std::uint32_t step = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), step);
-  if (step > run.step_count || id != id_of_step(turn, run, step)) return true;
+  const auto id = step_id::in(turn.self(), turn.correlation_id().value_or(""));
+  if (id.what != step_id::role::reply || id.nonce != run.nonce || id.step > run.step_count) return true;
   const auto last = call_heartbeat::in(turn.message().body());
   if (!last || requests::options::of(properties).is_reply_only)
     throw unreadable_message{"only the calls of activities have heartbeats"};
-  store_heartbeat(turn, id, *last);
+  store_heartbeat(turn, id.of_reply, *last);
   return true;
 }
 
@@ -70,8 +61,9 @@ void add_heartbeats(const raw_turn& turn, const run_record& run, boost::json::ob
   if (turn.map_page(heartbeat_map, {}, 1).empty()) return;
   for (const auto* const list : {"steps", "waits_for"}) {
     for (auto& step : report.at(list).as_array()) {
+      const auto number = step.at("number").to_number<std::uint32_t>();
       const auto last =
-          heartbeat_of(turn, id_of_step(turn, run, step.at("number").to_number<std::uint32_t>()));
+          heartbeat_of(turn, step_id::text_of(turn.self(), step_id::role::reply, run.nonce, number));
       if (!last) continue;
       // The progress of a function in C++ is any text.
       auto progress = parse_json(last->progress);

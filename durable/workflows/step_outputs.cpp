@@ -1,23 +1,20 @@
 #include "durable/workflows/step_outputs.hpp"
 
 #include "base/json_parse.hpp"
+#include "durable/workflows/step_id.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <boost/json/object.hpp>
-
-#include <charconv>
 
 namespace posthorn::workflows {
 
 bool store_step_output(const raw_turn& turn, const run_history& history, std::string_view id,
                        const outputs::output_part& part) {
   const auto& run = history.record;
-  const auto start = std::to_string(run.nonce) + '.';
-  const auto rest = requests::rest_of(id, turn.self(), requests::step_prefix);
-  std::uint32_t step = 0;
-  if (rest.starts_with(start)) std::from_chars(rest.data() + start.size(), rest.data() + rest.size(), step);
-  if (step == 0 || step > run.step_count || run.has_ended()) return false;
+  const auto writer = step_id::in(turn.self(), id);
+  const auto step = writer.step;
+  if (writer.nonce != run.nonce || step == 0 || step > run.step_count || run.has_ended()) return false;
   return outputs::write_part(turn, part, {step, run.continuations}, [&] {
     if (step == run.step_count) return history.last_step_if_open().has_value();
     const auto entries = history.read();

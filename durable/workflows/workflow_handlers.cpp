@@ -19,27 +19,27 @@ namespace posthorn::workflows {
 capnp::StructSchema run_schema() { return capnp::Schema::from<stored_workflow::Run>(); }
 
 bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
-                      std::span<const std::byte> body) {
+                      std::span<const std::byte> body, run_host* host) {
   static constexpr std::size_t reason_size_max = 1000;
   const auto reason = [body] { return text_field(body, "reason").substr(0, reason_size_max); };
   if (type == requests::step_reply_type) {
-    run_turn{turn, workflow}.on_reply();
+    run_turn{turn, workflow, host}.on_reply();
   } else if (type == requests::cancel_type) {
-    run_turn run{turn, workflow};
+    run_turn run{turn, workflow, host};
     if (!run.release_joiner(text_field(body, "from"), text_field(body, "correlation")))
       run.on_cancel(reason());
   } else if (type == requests::terminate_type) {
-    run_turn{turn, workflow}.on_terminate(reason());
+    run_turn{turn, workflow, host}.on_terminate(reason());
   } else if (type == requests::skip_type) {
-    run_turn{turn, workflow}.on_skip(step_field(body));
+    run_turn{turn, workflow, host}.on_skip(step_field(body));
   } else if (type == requests::join_type) {
-    run_turn{turn, workflow}.on_join();
+    run_turn{turn, workflow, host}.on_join();
   } else if (type == requests::start_type) {
-    run_turn{turn, workflow}.on_start_request(body);
+    run_turn{turn, workflow, host}.on_start_request(body);
   } else if (type == requests::reset_type) {
-    run_turn{turn, workflow}.on_reset(step_field(body), text_field(body, "confirm"));
+    run_turn{turn, workflow, host}.on_reset(step_field(body), text_field(body, "confirm"));
   } else if (type == requests::retry_type) {
-    run_turn{turn, workflow}.on_retry();
+    run_turn{turn, workflow, host}.on_retry();
   } else {
     return false;
   }

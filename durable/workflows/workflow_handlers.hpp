@@ -18,7 +18,7 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
 
 // Runs the turn of one of these messages, except for the query. Returns false for any other type.
 bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
-                      std::span<const std::byte> body);
+                      std::span<const std::byte> body, run_host* host = nullptr);
 [[nodiscard]] actor_kind::handler start_handler(std::shared_ptr<const workflow_definition> workflow,
                                                 capnp::StructSchema input);
 [[nodiscard]] actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> workflow,

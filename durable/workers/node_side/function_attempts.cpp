@@ -3,13 +3,11 @@
 #include "broker/node_context.hpp"
 #include "durable/activities/running_call.hpp"
 #include "durable/kinds/kind_metrics.hpp"
-#include "durable/scheduler/shared_scheduler.hpp"
-#include "durable/turns/key_epochs.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/stop_times.hpp"
 #include "durable/workers/protocol/run_fields.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
-#include "durable/workflows/step_outputs.hpp"
 
 #include <algorithm>
 
@@ -32,94 +30,57 @@ void add_undone_step(const std::string& run, const workflows::step_state& step, 
 
 }  // namespace
 
-function_attempts::function_attempts(task_channel& channel, std::vector<sequence_range>& unparked)
-    : channel_{channel},
-      unparked_{unparked},
-      inherited_{std::max(channel.actor.epochs->used(), channel.actor.port.scheduled->inherited)},
-      inherited_stop_{latest_stop(channel.actor.node, channel.actor.epochs)} {}
+function_attempts::function_attempts(task_channel& channel, place_finder place_of)
+    : function_host{channel.actor.port, channel.actor.epochs,
+                    latest_stop(channel.actor.node, channel.actor.epochs)},
+      channel_{channel},
+      place_of_{std::move(place_of)} {}
 
-workflows::function_call& function_attempts::call_of(const std::string& id, sequence at, std::uint32_t step,
-                                                     const workflows::run_history& history) {
-  auto found = functions_.find(id);
-  if (found == functions_.end()) {
-    auto& node = channel_.actor.node;
-    auto earlier = history.attempts_of(step);
-    // The actor stays awake after an attempt was overdue, so this one belongs to an earlier leader or process.
-    if (std::exchange(earlier.overdue, 0) != 0) earlier.stop_by = std::max(earlier.stop_by, inherited_stop_);
-    found = functions_.try_emplace(id, node, tasks_, earlier).first;
-    found->second.attempts.state.rules.stop_time = stop_time_of(node);
-  }
-  if (at <= inherited_) found->second.attempts.state.on_unseen_attempt(inherited_stop_);
-  return found->second;
+std::unique_ptr<workflows::function_call> function_attempts::make_call(calls::record earlier,
+                                                                       const delivery&) {
+  auto out = std::make_unique<function>(channel_.actor.node, tasks_, earlier);
+  out->attempts.state.rules.stop_time = stop_time_of(channel_.actor.node);
+  return out;
 }
 
-std::function<void()> function_attempts::waker() {
-  if (!is_woken_) is_woken_ = std::make_shared<std::atomic<bool>>(false);
-  return [is_woken = is_woken_, run = channel_.actor.port.weak_from_this()] {
-    if (!is_woken->exchange(true)) wake_queue(run);
-  };
+void function_attempts::on_woken(workflows::function_call& call) {
+  call.attempts.update();
+  if (!call.attempts.state.is_running()) unpark(call);
 }
 
-void function_attempts::poll() {
-  if (!is_woken_ || !is_woken_->exchange(false)) return;
-  for (auto& [id, own] : functions_) {
-    own.attempts.update();
-    if (!own.attempts.state.is_running()) unpark(own);
-  }
-}
-
-void function_attempts::collect_outputs(std::vector<outputs::due_part>& to) {
-  for (const auto& [id, own] : functions_) workflows::collect_step_output(id, own.writer.get(), to);
-}
-
-void function_attempts::begin_turn(const workflows::run_history& history) {
-  const auto& run = history.record;
-  const bool compensates =
-      run.state == workflows::run_state::compensating && history.closing.empty() && run.undo_count != 0;
-  if (shared_ && (shared_->nonce != run.nonce || shared_->is_for_compensations != compensates))
-    shared_.reset();
-  if (!shared_ && compensates && run.undo_count >= sharing_min) share(history, /*is_for_compensations=*/true);
-}
-
-const workflows::step_state* function_attempts::settled_step(const workflows::run_history& history,
-                                                             std::uint32_t step) const {
-  if (!shared_ || !shared_->is_for_compensations || shared_->nonce != history.record.nonce) return nullptr;
-  const auto& found = shared_->steps.at(step - 1);
-  return found.is_settled() ? &found : nullptr;
-}
-
-void function_attempts::share(const workflows::run_history& history, bool is_for_compensations) {
-  const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(history.read());
-  // The id depends only on what a worker can read, so it stays the same after the actor has slept.
-  auto id = history.record.nonce + (is_for_compensations ? 1 : 0);
-  for (const auto& entry : *entries) {
-    if (is_for_compensations && entry.spec.kind == workflows::step_kind::compensate) break;
+// The id depends only on what a worker can read, so it stays the same after the actor has slept.
+std::uint64_t function_attempts::id_of_shared() {
+  auto& id = shared_->id;
+  if (id != 0) return id;
+  id = shared_->nonce + (shared_->is_for_compensations ? 1 : 0);
+  for (const auto& entry : *shared_->entries) {
+    if (shared_->is_for_compensations && entry.spec.kind == workflows::step_kind::compensate) break;
     id = fingerprint_of(id, entry);
   }
-  shared_ = std::make_unique<const shared_history>(shared_history{
-      entries, workflows::states_of(*entries), history.record.nonce, id, is_for_compensations});
+  return id;
 }
 
-void function_attempts::add_history(const request& what, attempt& next, item& task) {
-  const auto step = what.spec.function_step, undoes = what.spec.undoes;
-  next.is_compensation = what.spec.kind == workflows::step_kind::compensate;
+void function_attempts::add_history(const workflows::step_spec& spec, attempt& next, item& task) {
+  expects(now_.history != nullptr, "only a turn reads the history");
+  const auto step = spec.function_step, undoes = spec.undoes;
+  next.is_compensation = spec.kind == workflows::step_kind::compensate;
   const auto is_shared = [&] {
     return shared_ && shared_->is_for_compensations == next.is_compensation &&
-           step <= shared_->steps.size() && (undoes == 0 || settled_step(what.history, undoes) != nullptr);
+           step <= shared_->steps.size() && (undoes == 0 || settled_step(undoes) != nullptr);
   };
-  if (!is_shared() && !next.is_compensation && functions_.size() >= sharing_min)
-    share(what.history, /*is_for_compensations=*/false);
+  if (!is_shared() && !next.is_compensation && calls_.size() >= sharing_min)
+    share_history(/*is_for_compensations=*/false);
   if (is_shared()) {
     // Most of these tasks read nothing, so their first page is empty.
     next.pages.entries = shared_->entries;
     next.unread_step = step;
-    task.head["historyId"] = grant_text(shared_->id);
+    task.head["historyId"] = grant_text(id_of_shared());
     task.head["history"].emplace_array();
     task.head["more"] = true;
-    if (undoes != 0) add_undone_step(channel_.actor.name, *settled_step(what.history, undoes), task);
+    if (undoes != 0) add_undone_step(channel_.actor.name, *settled_step(undoes), task);
     return;
   }
-  const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(what.history.read());
+  const auto entries = std::make_shared<const std::vector<workflows::history_entry>>(now_.history->read());
   next.pages.entries = entries;
   next.pages.end = length_for_step(*entries, step);
   next.pages.add_page(task);
@@ -140,12 +101,13 @@ void function_attempts::on_read(attempt& current, const task_event& read) {
 }
 
 // A task without the field "heartbeatTimeout" sends no progress.
-void function_attempts::add_heartbeats(const calls::record& so_far, const request& what, attempt& next,
-                                       item& task) const {
-  task.head["heartbeatTimeout"] = what.spec.options.heartbeat_timeout;
+void function_attempts::add_heartbeats(const calls::record& so_far, const workflows::step_spec& spec,
+                                       attempt& next, item& task) const {
+  task.head["heartbeatTimeout"] = spec.options.heartbeat_timeout;
   next.last.attempt = so_far.failed + so_far.lost + 1;
   if (!so_far.may_have_effect) return;
-  next.last.progress = workflows::heartbeat_of(what.turn, next.function).value_or(call_heartbeat{}).progress;
+  expects(now_.turn != nullptr, "only a turn repeats a function");
+  next.last.progress = workflows::heartbeat_of(*now_.turn, next.function).value_or(call_heartbeat{}).progress;
   if (!next.last.progress.empty())
     task.head["progress"] = task.add_body(std::as_bytes(std::span{next.last.progress}));
 }
@@ -168,47 +130,50 @@ void function_attempts::on_progress(function& own, attempt& current, const field
   count_heartbeat(channel_.actor.node, channel_.actor.kind->name);
 }
 
-void function_attempts::start(const std::string& id, const request& what, calls::limit_use limit) {
-  auto& own = functions_.at(id);
-  own.name = what.spec.name;
+void function_attempts::start_attempt(workflows::function_call& call, const std::string& id,
+                                      const workflows::step_spec& spec, calls::limit_use limit,
+                                      const workflows::run_code* code) {
+  auto& own = static_cast<function&>(call);
+  const auto place = place_of_(code);
+  own.name = spec.name;
   const auto& so_far = own.attempts.state.so_far();
   const auto earlier = so_far.failed + so_far.lost;
   const auto& run = channel_.actor.name;
   auto task = channel_.new_task("step");
-  task.head["step"] = what.spec.function_step;
-  task.head["key"] = key_of_function(run, what.spec);
+  task.head["step"] = spec.function_step;
+  task.head["key"] = key_of_function(run, spec);
   task.head["attempts"] = earlier;
-  if (const auto* const trace = what.turn.context().trace) task.head["traceparent"] = trace->traceparent();
+  if (const auto* const trace = now_.turn->context().trace) task.head["traceparent"] = trace->traceparent();
   const auto shared = std::make_shared<attempt>();
   auto& next = *shared;
   next.counts_after_stop = true;
   next.function = id;
   next.pages.is_capnp = channel_.kind().manifest.is_capnp;
-  next.result_type = what.spec.result_type;
-  next.previous = what.place.grant;
+  next.result_type = spec.result_type;
+  next.previous = place.grant;
   next.output = outputs::make_attempt_output(channel_.actor.node, *channel_.actor.kind,
                                              {.follows_others = so_far.may_have_effect});
   own.set_writer(shared);
-  add_heartbeats(so_far, what, next, task);
-  if (std::exchange(own.needs_history, false) || what.place.grant == 0) add_history(what, next, task);
+  add_heartbeats(so_far, spec, next, task);
+  if (std::exchange(own.needs_history, false) || place.grant == 0) add_history(spec, next, task);
   if (next.previous != 0) task.head["previous"] = grant_text(next.previous);
   // Workflow code that ends its worker takes the function's result with it. So later attempts report that first.
   // The time of that code must not count against a time limit of the function.
-  const bool has_time_limit = what.spec.limit.count() != 0 || what.spec.policy.timeout != 0 ||
-                              what.spec.options.heartbeat_timeout != 0;
+  const bool has_time_limit =
+      spec.limit.count() != 0 || spec.policy.timeout != 0 || spec.options.heartbeat_timeout != 0;
   if (!next.pages.entries && earlier == 0 && !has_time_limit && !next.pages.is_capnp) {
     task.head["mayAdvance"] = true;
     task.head["inOrder"] = true;
-    next.advanced_step = what.spec.function_step;
+    next.advanced_step = spec.function_step;
   }
-  auto spec = channel_.new_spec(lane::steps);
-  spec.release = what.place.release;
-  spec.preferred = what.place.worker;
-  tasks_.start(shared, own.attempts.begin(shared, std::move(limit)), std::move(spec), std::move(task));
+  auto choice = channel_.new_spec(lane::steps);
+  choice.release = place.release;
+  choice.preferred = place.worker;
+  tasks_.start(shared, own.attempts.begin(shared, std::move(limit)), std::move(choice), std::move(task));
 }
 
 bool function_attempts::misses_execution(const task_event& event, grant_id previous) const {
-  const auto found = functions_.size() >= sharing_min ? tasks_.find(event.grant) : nullptr;
+  const auto found = calls_.size() >= sharing_min ? tasks_.find(event.grant) : nullptr;
   return found && static_cast<attempt&>(*found).previous == previous && is_item(event, "miss");
 }
 
@@ -222,7 +187,7 @@ bool function_attempts::on_event(task_event& event) {
     on_read(*found, event);
     return true;
   }
-  auto& own = functions_.at(found->function);
+  auto& own = static_cast<function&>(*calls_.at(found->function));
   if (event.what != task_event::type::item) {
     tasks_.on_event(*found, event);
   } else if (!is_write && !is_item(event, "progress")) {
@@ -238,9 +203,8 @@ bool function_attempts::on_event(task_event& event) {
     if (channel_.kind().manifest.is_capnp)
       workflows::log_failed_step(channel_.actor.node, channel_.actor.name, own.name, how->reason);
   }
-  own.attempts.update();
+  own.update();
   if (was_open && own.attempts.pending().is_poison) tasks_.report_poison(channel_.actor.name, own.name);
-  own.had_overdue = own.had_overdue || own.attempts.state.so_far().overdue != 0;
   unpark(own);
   return true;
 }
@@ -290,43 +254,19 @@ void function_attempts::take_result(function& own, const attempt& ended, const f
 
 bool function_attempts::drop_stopped() {
   bool has_hung = false;
-  for (auto& [id, own] : functions_) {
-    own.stop_reason.clear();
-    has_hung = std::exchange(own.has_hung, false) || has_hung;
-    if (own.attempts.release_unused_permit()) unpark(own);
+  for (auto& [id, own] : calls_) {
+    own->stop_reason.clear();
+    has_hung = std::exchange(own->has_hung, false) || has_hung;
+    if (own->attempts.release_unused_permit()) unpark(*own);
   }
   return has_hung;
 }
 
-void function_attempts::forget(const std::string& id) {
-  if (const auto found = functions_.extract(id)) unpark(found.mapped());
-  if (functions_.empty() && shared_ && !shared_->is_for_compensations) shared_.reset();
-}
-
-void function_attempts::clear() {
-  while (!functions_.empty()) forget(std::string{functions_.begin()->first});
-}
-
 bool function_attempts::at_rest() const {
-  return std::ranges::none_of(functions_, [](const auto& one) {
+  return std::ranges::none_of(calls_, [](const auto& one) {
     // A late result is stored only when the earlier attempts have ended.
-    return one.second.had_overdue || one.second.attempts.pending().what == calls::decision::type::succeed;
+    return one.second->had_overdue || one.second->attempts.pending().what == calls::decision::type::succeed;
   });
-}
-
-bool function_attempts::is_all_stored() const {
-  return std::ranges::all_of(functions_, [](const auto& one) {
-    return !one.second.had_overdue && !one.second.has_hung && one.second.attempts.is_all_stored();
-  });
-}
-
-void function_attempts::close() {
-  for (auto& [id, own] : functions_) own.attempts.abandon();
-}
-
-void function_attempts::unpark(function& own) {
-  unparked_.insert(unparked_.end(), own.parked.begin(), own.parked.end());
-  own.parked.clear();
 }
 
 }  // namespace posthorn::workers

@@ -1,7 +1,7 @@
 #include "durable/workers/node_side/remote_execution.hpp"
 
 #include "base/readable_text.hpp"
-#include "durable/turns/remote_turns.hpp"
+#include "durable/turns/failures.hpp"
 #include "durable/workflows/step_states.hpp"
 
 #include <algorithm>
@@ -9,10 +9,6 @@
 namespace posthorn::workers {
 
 using workflows::history_entry;
-
-void remote_execution::replay(std::vector<history_entry> history, std::int64_t now) {
-  if (!try_replay(std::move(history), now)) throw turn_waits{};
-}
 
 bool remote_execution::try_replay(std::vector<history_entry> history, std::int64_t now) {
   std::uint64_t fingerprint = is_probe_ ? 1 : 0;

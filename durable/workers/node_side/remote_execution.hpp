@@ -33,7 +33,7 @@ struct run_answer {
 
 class remote_execution final : public workflows::run_code {
 public:
-  // Returns null or throws `turn_waits` until a worker has answered.
+  // Returns null until a worker has answered.
   using asker = std::function<const run_answer*(const run_question&)>;
 
   remote_execution(std::string name, asker ask, bool is_probe)
@@ -41,7 +41,6 @@ public:
 
   [[nodiscard]] const execution_place& place() const noexcept { return now_.place; }
 
-  void replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
   [[nodiscard]] bool try_replay(std::vector<workflows::history_entry> history, std::int64_t now) override;
   [[nodiscard]] bool try_deliver(workflows::history_entry event) override;
   [[nodiscard]] workflows::step_spec* find_open(std::uint32_t step) override;

@@ -88,7 +88,7 @@ void make_workflow(actor_kind& kind) {
   set_state_schema(kind, workflows::run_schema());
   workflows::add_run_handlers(
       kind, std::make_shared<const workflows::workflow_definition>(workflows::workflow_definition{
-                input.id, {}, std::chrono::milliseconds{manifest.retention}, nullptr, manifest.reuse}));
+                input.id, {}, std::chrono::milliseconds{manifest.retention}, manifest.reuse}));
   kind.make_remote = make_served_run;
 }
 

@@ -5,6 +5,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
+#include "durable/turns/json_bodies.hpp"
 #include "durable/turns/typed_kind.hpp"
 #include "durable/workers/node_side/actor_items.hpp"
 #include "durable/workers/node_side/function_attempts.hpp"
@@ -42,17 +43,21 @@ capnp::StructSchema schema_of_message(const actor_kind& kind, const std::string&
   return id == named.getProto().getId() ? named : find_type(kind, id).value_or(named);
 }
 
-// Runs the handler that the kind would have in the node's program.
-void run_capnp_turn(raw_turn& turn, const actor_kind& kind, std::string_view type,
-                    workflows::run_host& host) {
-  const auto workflow = std::make_shared<workflows::workflow_definition>(*kind.workflow);
-  workflow->host = &host;
-  const auto body = turn.message().body();
-  if (take_run_command(turn, *workflow, type, body)) return;
-  const auto make_handler = kind.updates.contains(type)   ? workflows::update_handler
-                            : kind.signals.contains(type) ? workflows::signal_handler
-                                                          : workflows::start_handler;
-  make_handler(workflow, schema_of_message(kind, std::string{type}))(turn, body, turn.format());
+// Reads the input of a start, a signal or an update. Throws `unreadable_message`.
+workflows::value value_in_message(const actor_kind& kind, const envelope& message, std::string_view type) {
+  if (kind.reads_only_json()) return input_in(message, type);
+  const auto schema = schema_of_message(kind, std::string{type});
+  const bool is_start = !kind.updates.contains(type) && !kind.signals.contains(type);
+  return {is_start ? kind.workflow->input_type : schema.getProto().getId(),
+          flat_body(schema, message.body(), body_format_of(message), unknown_fields_of(message))};
+}
+
+// Returns `update`, `signal`, or nullopt for the input of a start.
+std::optional<workflows::step_kind> reader_of(const actor_kind& kind, std::string_view type) {
+  if (kind.reads_only_json() && type == kind_manifest::start_type) return std::nullopt;
+  if (kind.updates.contains(type)) return workflows::step_kind::update;
+  if (kind.reads_only_json() || kind.signals.contains(type)) return workflows::step_kind::signal;
+  return std::nullopt;
 }
 
 class served_run final : public remote_turns, workflows::run_host {
@@ -60,7 +65,6 @@ public:
   explicit served_run(const remote_context& context) : channel_{context} {}
 
   news poll() override {
-    attempts_.poll();
     for (auto& event : channel_.take_events()) {
       // One replay then serves all parallel steps. A worker of 0.4 would otherwise replay the history for each.
       if (attempts_.misses_execution(event, last_grant_) && !questions_.is_open()) actor_.memory.reset();
@@ -71,6 +75,7 @@ public:
       news_.has_any = true;
       event.grant == watch_ ? retry_stopped() : questions_.on_event(event);
     }
+    news_.unparked = attempts_.poll();
     if (!behind_code_.empty() && !questions_.is_slow()) {
       news_.unparked.insert(news_.unparked.end(), behind_code_.begin(), behind_code_.end());
       behind_code_.clear();
@@ -94,28 +99,29 @@ public:
       return (*actor_.kind->find_handler(type))(turn, message.body(), turn.format());
     now_ = {.turn = &turn, .time = turn.context().message.at == timed_ ? time_ : turn.now()};
     questions_.begin_turn();
-    if (!actor_.kind->reads_only_json()) return run_capnp_turn(turn, *actor_.kind, type, *this);
-    const workflows::workflow_definition workflow{
-        lasting_hash(kind_manifest::start_type),
-        {},
-        std::chrono::milliseconds{channel_.kind().manifest.retention},
-        this,
-        channel_.kind().manifest.reuse};
-    if (take_run_command(turn, workflow, type, message.body())) return;
-    workflows::run_turn own{turn, workflow};
-    if (type == kind_manifest::start_type) return own.on_start(input_in(message, type));
-    actor_.kind->updates.contains(type) ? own.on_update(input_in(message, type))
-                                        : own.on_signal(input_in(message, type));
+    use_time_of_advance(turn);
+    const auto& kind = *actor_.kind;
+    const workflows::workflow_definition json_workflow{
+        .input_type = lasting_hash(kind_manifest::start_type),
+        .retention = std::chrono::milliseconds{channel_.kind().manifest.retention},
+        .reuse = channel_.kind().manifest.reuse};
+    const auto& workflow = kind.reads_only_json() ? json_workflow : *kind.workflow;
+    if (take_run_command(turn, workflow, type, message.body(), this)) return;
+    workflows::run_turn own{turn, workflow, this};
+    auto input = value_in_message(kind, message, type);
+    const auto reader = reader_of(kind, type);
+    if (!reader) return own.on_start(std::move(input));
+    reader == workflows::step_kind::update ? own.on_update(input) : own.on_signal(input);
   }
-
-  [[nodiscard]] std::optional<turn_waits> wait_of_turn() const override { return now_.waits; }
 
   void on_taken(const delivery& message, const message_handler::answer& how) override {
     using verdict = message_handler::verdict;
     const auto ended = std::exchange(now_, {});
+    const bool awaits_attempt = attempts_.is_message_parked();
+    attempts_.on_taken(how);
     is_pending_ = how.what == verdict::pending;
     if (is_pending_) return;
-    if (how.what == verdict::parked && !ended.awaits_attempt)
+    if (how.what == verdict::parked && !awaits_attempt)
       return behind_code_.push_back({message.at, message.at});
     if (ended.turn != nullptr && questions_.was_answered() && !questions_.is_open()) {
       is_poison_ = questions_.is_poison();
@@ -124,12 +130,8 @@ public:
     if (message.at == timed_) timed_ = {};
     if (how.what == verdict::unknown && how.problem == problem_kind::workflow_stopped) return on_stopped();
     if (how.what != verdict::done) return;
-    if (ended.applied != nullptr) ended.applied->attempts.on_applied();
-    if (!ended.forgotten.empty()) attempts_.forget(ended.forgotten);
     if (how.retries_unknown || how.is_forgotten) channel_.finish(watch_);
-    if (!how.is_forgotten) return;
-    questions_.clear();
-    attempts_.clear();
+    if (how.is_forgotten) questions_.clear();
   }
 
   // An answer counts only for the same question, so its task can go on.
@@ -145,7 +147,7 @@ public:
   [[nodiscard]] wait waits() const override {
     auto out = channel_.waits(actor_.state.state.empty() ? wait_cause::queued : wait_cause::begun);
     out.must_stay = out.must_stay || is_poison_ || advance_ || news_.retries_stopped ||
-                    !news_.unparked.empty() || questions_.is_retrying() || !attempts_.is_all_stored();
+                    questions_.is_retrying() || attempts_.must_stay();
     return out;
   }
   [[nodiscard]] bool delays_queries() const override { return actor_.state.state.empty() && is_pending_; }
@@ -154,32 +156,20 @@ private:
   // It lasts while one turn runs.
   struct current_turn {
     raw_turn* turn = nullptr;
-    workflows::run_history* history = nullptr;
     std::int64_t time = 0;
-    std::optional<turn_waits> waits{};
-    bool awaits_attempt = false;
-    workflows::function_call* applied = nullptr;
-    std::string forgotten{};
   };
 
   [[nodiscard]] sequence at() const { return now_.turn->context().message.at; }
 
   // --- the code ---
 
-  void begin_turn(workflows::run_history& history) override {
-    now_.history = &history;
-    attempts_.begin_turn(history);
-  }
-  [[nodiscard]] const workflows::step_state* settled_step(std::uint32_t step) const override {
-    return attempts_.settled_step(*now_.history, step);
-  }
+  workflows::function_host& functions() override { return attempts_; }
   std::unique_ptr<workflows::run_code> make_code(bool is_probe) override {
     return std::make_unique<remote_execution>(
         actor_.name, [this](const run_question& question) { return ask(question); }, is_probe);
   }
   [[nodiscard]] std::int64_t event_time() const override { return now_.time; }
   [[nodiscard]] bool is_behind() const override { return questions_.is_slow(); }
-  [[nodiscard]] bool is_waiting() const override { return now_.waits.has_value(); }
   void leave_code() override {
     questions_.clear();
     advance_.reset();
@@ -189,17 +179,17 @@ private:
 
   const run_answer* ask(const run_question& question) {
     if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
-    auto& run = now_.history->record;
-    if (const auto* const answer = questions_.ask(question, *now_.history, own_release())) {
+    auto& run = attempts_.history()->record;
+    if (const auto* const answer = questions_.ask(question, *attempts_.history(), own_release())) {
       if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
       last_grant_ = answer->place.grant;
       last_worker_ = answer->result.has_ended ? 0 : answer->place.worker;
       return answer;
     }
-    if (questions_.is_slow()) throw turn_waits{message_handler::verdict::parked};
+    now_.turn->set_wait(questions_.is_slow() ? turn_wait::parked : turn_wait::pending);
+    if (questions_.is_slow()) return nullptr;
     timed_ = at();
     time_ = now_.time;
-    now_.waits = turn_waits{};
     return nullptr;
   }
 
@@ -211,7 +201,7 @@ private:
 
   // Returns an empty text for the current release.
   [[nodiscard]] std::string own_release() {
-    const auto& recorded = now_.history->record.release;
+    const auto& recorded = attempts_.history()->record.release;
     return tried_release_ = recorded == failed_release_ ? "" : recorded;
   }
 
@@ -247,36 +237,26 @@ private:
 
   // --- functions ---
 
-  workflows::function_call& call_of(const std::string& id, std::uint32_t step) override {
-    if (advance_ && advance_->id == id) {
-      // The history has to get the time that the code has seen.
-      if (advance_->previous == last_grant_) now_.time = advance_->at;
-      advance_.reset();
-    }
-    return attempts_.call_of(id, at(), step, *now_.history);
+  // The history has to get the time that the code has seen.
+  void use_time_of_advance(const raw_turn& turn) {
+    if (!advance_) return;
+    const auto id = workflows::step_id::in(actor_.name, turn.correlation_id().value_or(""));
+    if (id.what == workflows::step_id::role::reply || id.of_reply != advance_->id) return;
+    if (advance_->previous == last_grant_) now_.time = advance_->at;
+    advance_.reset();
   }
-  void start_attempt(const std::string& id, const workflows::step_spec& spec, calls::limit_use limit,
-                     const workflows::run_code* code) override {
+
+  [[nodiscard]] execution_place place_of(const workflows::run_code* code) {
     if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
-    auto place = code != nullptr ? static_cast<const remote_execution*>(code)->place()
-                                 : execution_place{.release = own_release()};
-    attempts_.start(id, {spec, std::move(place), *now_.history, *now_.turn}, std::move(limit));
+    return code != nullptr ? static_cast<const remote_execution*>(code)->place()
+                           : execution_place{.release = own_release()};
   }
-  [[nodiscard]] std::size_t call_count() const override { return attempts_.count(); }
-  std::function<void()> waker() override { return attempts_.waker(); }
-  void await_attempts(const std::string& id) override {
-    attempts_.park(id, at());
-    now_.awaits_attempt = true;
-    now_.waits = turn_waits{message_handler::verdict::parked};
-  }
-  void mark_applied(workflows::function_call& call) override { now_.applied = &call; }
-  void forget_attempts(const std::string& id) override { now_.forgotten = id; }
 
   task_channel channel_;
   const remote_context& actor_ = channel_.actor;
   news news_;
   run_questions questions_{channel_};
-  function_attempts attempts_{channel_, news_.unparked};
+  function_attempts attempts_{channel_, [this](const workflows::run_code* code) { return place_of(code); }};
   current_turn now_;
   std::optional<function_attempts::advance> advance_;
   std::vector<sequence_range> behind_code_;  // these messages are parked until a slow question is answered
