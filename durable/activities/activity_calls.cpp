@@ -10,6 +10,7 @@
 #include "durable/calls/call_heartbeat.hpp"
 #include "durable/calls/call_replies.hpp"
 #include "durable/handler/actor_handler.hpp"
+#include "durable/handler/actor_orders.hpp"
 #include "durable/kinds/crash_log.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/outputs/turn_outputs.hpp"
@@ -83,11 +84,11 @@ public:
     entries_.discard_turn();
     const auto held = held_.extract(message.at);
     if (const auto order = order_text::in(*message.message)) {
-      auto out = take_order(*order, message, sent, when);
+      auto out = handling::take_order(actor_, *order, {message, sent, when}, &call_wait_checker());
       if (out.is_forgotten) kept_.clear();
       return out;
     }
-    was_asked_ = true;
+    actor_.was_asked = true;
     auto* const call = held ? held.mapped().get() : nullptr;
     if (call != nullptr) mark_open_ends(*call);
     request asked{call != nullptr ? call->request : message, sent, when};
@@ -102,8 +103,9 @@ public:
          is_abandoned(*call));
     if (has_left) erase_records(call, asked, out);
     // An offer delays the next write of the actor's state.
-    out.may_offer = call != nullptr && out.what == verdict::done && out.changed && !to_be_written_ &&
-                    asked.correlation.starts_with(requests::step_prefix) && !has_written(*call);
+    out.may_offer = call != nullptr && out.what == verdict::done && out.changed &&
+                    !actor_.stored.must_write() && asked.correlation.starts_with(requests::step_prefix) &&
+                    !has_written(*call);
     if (call != nullptr && out.what == verdict::failed && !out.is_last_attempt)
       delayed_.emplace(name_of_call(*call->request.message), message.at);
     if (when.box != nullptr && when.box->whole_count() == 1 && out.what == verdict::done) delayed_.clear();
@@ -193,8 +195,6 @@ private:
     return text_property(message.properties(), property::type).value_or("");
   }
 
-  [[nodiscard]] const wait_checker* checker_of_waits() const override { return &call_wait_checker(); }
-
   // --- before the turn ---
 
   // An offer gives the call that it stands for, or nullopt if that was cancelled.
@@ -202,8 +202,9 @@ private:
     if (!permits::offer_in(*message.message)) {
       return limited_call{{},
                           message,
-                          epochs_ != nullptr ? epochs_->key_of(state_.path, state_.mailbox, message)
-                                             : idempotency_key_of(state_.path, state_.mailbox, message.at)};
+                          epochs_ != nullptr
+                              ? epochs_->key_of(actor_.state.path, actor_.state.mailbox, message)
+                              : idempotency_key_of(actor_.state.path, actor_.state.mailbox, message.at)};
     }
     auto found = stored_.find(correlation_id_of(message.message->properties()).value_or(""));
     if (found)
@@ -225,7 +226,7 @@ private:
     auto& state = call->attempts.state;
     state.rules = policy_for(call.get());
     add_unseen_attempts(*call, state);
-    has_given_key_ = true;
+    actor_.stored.on_key_given();
     if (!found) call->attempts.cancel();
     // An offer serves one attempt.
     const auto offer =
@@ -306,14 +307,14 @@ private:
     const auto& message = *call.request.message;
     const auto key = requests::options::of(message.properties()).key;
     return !call.options.problem().empty() || kind_->find_handler(type_of(message)) == nullptr ||
-           (!key.empty() && key.size() <= requests::key_size_max && replies_.find(key)) ||
-           crashes_->find_poison({nullptr,
-                                  port_.described,
-                                  {},
-                                  message,
-                                  call.request.at,
-                                  crashes_->find_key(node_.store.keys())},
-                                 call.request.attempts);
+           (!key.empty() && key.size() <= requests::key_size_max && actor_.records.replies().find(key)) ||
+           actor_.crashes->find_poison({nullptr,
+                                        port_.described,
+                                        {},
+                                        message,
+                                        call.request.at,
+                                        actor_.crashes->find_key(node_.store.keys())},
+                                       call.request.attempts);
   }
 
   // A node that was paused or cut off may not know that another leader has cancelled its calls.
@@ -336,7 +337,7 @@ private:
     next->idempotency_key = call.idempotency_key;
     next->activity = kind_->name;
     next->type = name_of_type(type_of(message));
-    if (const auto trace = trace_of(call.request)) next->traceparent = trace->traceparent();
+    if (const auto trace = actor_.trace_of(call.request)) next->traceparent = trace->traceparent();
     next->timeout = call.attempts.state.rules.timeout;
     next->heartbeat_timeout = call.attempts.state.rules.heartbeat_timeout;
     next->queue = port_.weak_from_this();
@@ -372,9 +373,9 @@ private:
   answer take_call(queued_call& call, request& asked) {
     if (is_abandoned(call)) {
       call.attempts.cancel();
-      return without_effect();
+      return handling::without_effect();
     }
-    if (const auto why = call.options.problem(); !why.empty()) return of(verdict::rejected, why);
+    if (const auto why = call.options.problem(); !why.empty()) return handling::rejected(why);
     if (!threads_ && !workers_ && !call.is_skipped) run_here(call);
     const auto& next = call.attempts.pending();
     if (next.what == decision::type::ask_for_permit) return wait_for_permit(call, asked);
@@ -386,7 +387,7 @@ private:
     };
     asked.handle = &apply;
     if (call.last) asked.prepared_for = call.last->took;
-    auto out = take_numbered(asked);
+    auto out = take_request(asked);
     out.prepared_for = asked.prepared_for;
     if (out.what != verdict::failed || next.what == decision::type::succeed || call.is_skipped) return out;
     if (next.is_poison) workers_->report_poison(*call.last);
@@ -402,7 +403,7 @@ private:
   void run_here(queued_call& call) {
     call.attempts.update();
     if (decide(call) != decision::type::wait || !call.last || !call.last->begin(node_.now())) return;
-    call.last->finish(run_attempt(*call.last, kind_->activity, port_, *crashes_),
+    call.last->finish(run_attempt(*call.last, kind_->activity, port_, *actor_.crashes),
                       calls::attempt::code_state::ended);
     call.attempts.update();
   }
@@ -427,7 +428,7 @@ private:
     limited_call waiting = call;
     if (waiting.ticket.empty())
       waiting.ticket = name_of_call(*call.request.message) + '.' + std::to_string(random_id(node_));
-    return with_own_turn(asked, [&](raw_turn& turn) {
+    return actor_.with_own_turn(asked, [&](raw_turn& turn) {
       stored_.put(waiting);
       permits::wait(turn, call.options.limit_or(kind_->name), call.options.limit_key, waiting.ticket);
     });
@@ -527,14 +528,14 @@ private:
       confirm_when_closed(asked, turn);
     };
     asked.handle = &apply;
-    return take_numbered(asked);
+    return take_request(asked);
   }
 
   // While an attempt may still be running, a reminder brings the cancellation back.
   void confirm_when_closed(const request& asked, raw_turn& turn) {
     constexpr std::int64_t check_delay_min = 10, check_delay_max = 5000, confirmation_time = 5000;
     const auto& order = asked.message.message;
-    const auto& times = asked.options;
+    const requests::options& times = asked;
     const auto now = asked.when.now;
     calls::record all;
     for (auto* const call : calls_named(name_of_call(*order))) {
@@ -559,8 +560,9 @@ private:
         next.until != 0 ? next.until - now
                         : std::clamp((turn.now() - times.cancelled_at) / 4, check_delay_min, check_delay_max);
     asked.sent.writes.timers.push_back(
-        {{state_.path, "cancel " + name_of_call(*order), now + std::min(delay, (deadline - turn.now()) / 2),
-          0, with_header(order, requests::deadline_header, field_value::of_long(deadline))}});
+        {{actor_.state.path, "cancel " + name_of_call(*order),
+          now + std::min(delay, (deadline - turn.now()) / 2), 0,
+          with_header(order, requests::deadline_header, field_value::of_long(deadline))}});
   }
 
   // An earlier leader, or a worker of an earlier process, may run a call until these times. 0: it has none.
@@ -615,8 +617,8 @@ private:
       if (!part) continue;
       entries_.discard_turn();
       outgoing own;
-      const auto out =
-          outside_of_turn({call->request, own, when}, [&part](raw_turn& turn) { send_part(turn, *part); });
+      const auto out = actor_.outside_of_turn({call->request, own, when},
+                                              [&part](raw_turn& turn) { send_part(turn, *part); });
       if (out.what != verdict::done) {
         cancel_reservations(own);
         call->last->output->close(out.why);
@@ -652,7 +654,7 @@ private:
     const auto last = call.take_progress(when.now);
     entries_.discard_turn();
     request asked{call.request, sent, when};
-    auto out = with_own_turn(asked, [&](raw_turn& turn) {
+    auto out = actor_.with_own_turn(asked, [&](raw_turn& turn) {
       call_heartbeat{last.at, call.request.attempts + 1U,
                      last.text.empty() || kind_->reads_only_json()
                          ? last.text
@@ -667,10 +669,15 @@ private:
     if (!std::exchange(has_warned_, true))
       node_.log(node_context::severity::warning,
                 port_.described + " cannot store the progress of a call: " + out.why);
-    return without_effect();
+    return handling::without_effect();
   }
 
-  // At most one of the first two is set. The carriers outlive the calls.
+  node_context& node_ = actor_.node;
+  queue_port& port_ = actor_.port;
+  const std::shared_ptr<const actor_kind>& kind_ = actor_.kind;
+  const key_epochs* const epochs_ = actor_.epochs.get();
+  actor_entries& entries_ = actor_.entries;
+  // At most one of these two is set. The carriers outlive the calls.
   const std::shared_ptr<activity_threads> threads_;
   const std::unique_ptr<remote_calls> workers_;
   no_carrier no_carrier_;

@@ -22,14 +22,15 @@ namespace posthorn {
 
 class call_deadlines {
 public:
-  // Returns the date before which the call must begin, or 0.
-  [[nodiscard]] std::int64_t of(const delivery& call, const requests::options& given) const {
-    if (given.begin_by == 0 || given.is_dead_letter || call.attempts != 0 || call.message->failures() != 0)
-      return 0;
-    return begun_.contains(call.at) ? 0 : given.begin_by;
+  // Returns the deadline that the sender has set, or 0. That of a dead letter has ended.
+  [[nodiscard]] static std::int64_t given_in(const requests::options& given) {
+    return given.is_dead_letter ? 0 : given.begin_by;
   }
-  [[nodiscard]] std::int64_t of(const delivery& call) const {
-    return of(call, requests::options::of(call.message->properties()));
+  // Returns the date before which the call must begin, or 0.
+  [[nodiscard]] std::int64_t of(const delivery& call, std::int64_t given) const {
+    return given == 0 || call.attempts != 0 || call.message->failures() != 0 || begun_.contains(call.at)
+               ? 0
+               : given;
   }
 
   // Returns false if the actor has to stay in memory, because it would forget that a call has begun.

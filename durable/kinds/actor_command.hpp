@@ -39,7 +39,7 @@ struct order_text {
     find_family = 11,     // reads the parent and the children of a run
     erase = 12,           // forgets the actor, removes its messages, and empties its recorded replies
     expire_outputs = 13,  // A timer sends it when values of an output are too old.
-    // durable/handler/durable_actor_traces.cpp explains these.
+    // durable/handler/trace_erasure.hpp explains these.
     erase_traces = 14,
     letters_erased = 15,
   };

@@ -19,6 +19,12 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool 
                       .counter_family("posthorn", "actor-turns-failed", {"kind"},
                                       "Turns of durable actors that failed.", "1", true)
                       ->get_or_add({{"kind", kind}});
+  made.discarded_turns =
+      registry
+          .counter_family("posthorn", "actor-turns-discarded", {"kind"},
+                          "Turns of durable actors that were begun, and had to wait and run again.", "1",
+                          true)
+          ->get_or_add({{"kind", kind}});
   made.forgotten = registry
                        .counter_family("posthorn", "actors-forgotten", {"kind"},
                                        "Durable actors that were forgotten.", "1", true)

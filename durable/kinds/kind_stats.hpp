@@ -60,6 +60,8 @@ public:
     if (!counter) counter = std::make_shared<std::atomic<std::uint64_t>>(0);
     group_turns_ = counter;
   }
+  // A turn was begun, and has to run again because it waits.
+  void on_turn_discarded() const noexcept { all_->discarded_turns->inc(); }
   void on_query(bool has_failed) const noexcept { all_->queries[has_failed ? 1 : 0]->inc(); }
   void on_forgotten() const noexcept { all_->forgotten->inc(); }
   void on_reply_dropped() const noexcept { all_->dropped_replies->inc(); }
@@ -94,6 +96,7 @@ private:
     std::shared_ptr<kind_meter> meter = std::make_shared<kind_meter>();
     caf::telemetry::dbl_histogram* seconds = nullptr;
     caf::telemetry::int_counter* failures = nullptr;
+    caf::telemetry::int_counter* discarded_turns = nullptr;
     caf::telemetry::int_counter* forgotten = nullptr;
     caf::telemetry::int_counter* dropped_replies = nullptr;
     caf::telemetry::int_counter* dropped_calls = nullptr;

@@ -6,7 +6,7 @@
 #include "durable/state/list_entry.hpp"
 #include "durable/state/state_loading.hpp"
 #include "durable/turns/joined_reason.hpp"
-#include "durable/turns/remote_turns.hpp"
+#include "durable/turns/remote_actor.hpp"
 #include "mailbox/message/properties.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/run_index.hpp"
@@ -25,7 +25,7 @@ turn_error index_failure(const actor_kind& kind, const std::string& name, const 
 }
 
 std::optional<std::string> index_text(const actor_kind& kind, const std::string& name,
-                                      std::span<const std::byte> state, const remote_turns* remote) {
+                                      std::span<const std::byte> state, const remote_actor* remote) {
   try {
     return remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
   } catch (...) {
@@ -68,7 +68,7 @@ void add_revision(raw_turn& turn, field_table& to) {
 }  // namespace
 
 void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries,
-                    const remote_turns* remote) {
+                    const remote_actor* remote) {
   for (const auto& [name, indexer] : kind.indexes) {
     const auto text = index_text(kind, name, state, remote);
     auto value = text ? std::optional{index_value(kind, name, *text, entries)} : std::nullopt;

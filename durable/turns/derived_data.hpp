@@ -9,9 +9,11 @@
 
 namespace posthorn {
 
+class remote_actor;
+
 // Changes only the values that differ. If `remote` is set, a worker has computed them.
 void update_indexes(const actor_kind& kind, std::span<const std::byte> state, actor_entries& entries,
-                    const remote_turns* remote = nullptr);
+                    const remote_actor* remote = nullptr);
 // Erases the values of indexes that the kind no longer has.
 void erase_former_indexes(const actor_kind& kind, actor_entries& entries);
 

@@ -1,7 +1,7 @@
 #include "durable/turns/pending_replies.hpp"
 
 #include "broker/interfaces/requests.hpp"
-#include "durable/turns/remote_turns.hpp"
+#include "durable/turns/remote_actor.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -47,11 +47,12 @@ bool pending_replies::run(message_handler& handler, batch_number written, batch_
                           std::int64_t now) {
   auto* const remote = handler.remote();
   if (remote != nullptr && remote->delays_queries()) return false;
+  auto* const worker = remote != nullptr ? remote->as_actor() : nullptr;
   bool has_run = false;
   while (!waiting_.empty() && waiting_.front().after <= written) {
     auto& next = waiting_.front();
     std::erase_if(next.messages, [&](const arrival& one) {
-      const auto number = remote != nullptr ? remote->start_query(one.message) : 0;
+      const auto number = worker != nullptr ? worker->start_query(one.message) : 0;
       if (number == 0) {
         handler.answer_query(one.message, next.replies, now);
       } else {
@@ -64,7 +65,7 @@ bool pending_replies::run(message_handler& handler, batch_number written, batch_
                           : answered_.splice(answered_.end(), waiting_, waiting_.begin());
     has_run = true;
   }
-  while (const auto number = remote != nullptr ? remote->next_ended_query() : 0) {
+  while (const auto number = worker != nullptr ? worker->next_ended_query() : 0) {
     auto& ended = answered_.emplace_back(std::move(in_workers_.at(number)));
     in_workers_.erase(number);
     handler.answer_query(ended.messages.front().message, ended.replies, now);

@@ -5,6 +5,7 @@
 #include "durable/handler/call_deadlines.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/remote_actor.hpp"
 #include "durable/workers/node_side/actor_items.hpp"
 #include "durable/workers/node_side/served_queries.hpp"
 #include "durable/workers/node_side/state_loader.hpp"
@@ -21,7 +22,7 @@ namespace {
 // The messages of a task, and a state for each, may have this many bytes. One message is always allowed.
 constexpr std::size_t task_size_max = std::size_t{4} << 20;
 
-class served_actor final : public remote_turns {
+class served_actor final : public remote_actor {
 public:
   explicit served_actor(const remote_context& context) : channel_{context} {}
 
@@ -36,7 +37,7 @@ public:
     return {std::exchange(has_news_, false)};
   }
 
-  readiness prepare(const delivery& message, const occasion& when,
+  readiness compute(const delivery& message, const occasion& when,
                     const std::function<turn_request()>& describe) override {
     if (task_.grant != 0 && !is_next(message)) end_task();
     if (!task_.results.empty()) {
@@ -51,14 +52,14 @@ public:
     }
     if (task_.grant != 0) return answer_reads(message, when);
     deadlines_.prune(when.box);
-    const auto deadline = deadlines_.of(message);
-    if (is_deadline_over(deadline, actor_.node.clock))
-      return {state::dead, std::string{requests::dropped_reason}};
+    auto request = describe();
+    const auto deadline = deadlines_.of(message, request.begin_by);
+    if (is_deadline_over(deadline, actor_.node.clock)) return {state::dropped};
     if (auto why = why_too_large(*message.message); !why.empty()) return {state::dead, std::move(why)};
     if (losses_of(message) >= losses_max) return {state::poison, channel_.report_poison()};
     if (misses_ >= empty_tasks_max)
       return {state::failed, "the worker does not accept the state that it has loaded"};
-    loader_.prepare() ? start_task(describe(), when, deadline) : loader_.report_failure();
+    loader_.prepare() ? start_task(std::move(request), when, deadline) : loader_.report_failure();
     return {state::pending};
   }
 
@@ -78,7 +79,9 @@ public:
     const bool is_as_predicted = told == state::ready
                                      ? counts && !how.unstash && !how.is_forgotten
                                      : told == state::rejected && how.what != verdict::failed;
-    if (how.what == verdict::stashed && deadlines_.of(message) != 0) deadlines_.on_begun(message.at);
+    if (how.what == verdict::stashed && deadlines_.of(message, call_deadlines::given_in(requests::options::of(
+                                                                   message.message->properties()))) != 0)
+      deadlines_.on_begun(message.at);
     if (!is_as_predicted || ++task_.next == task_.messages.size()) end_task();
     // The state has changed, and the turn has written its index values.
     if (counts) indexing_.clear();
@@ -318,13 +321,14 @@ private:
       const auto& next = (*when.behind)[at];
       size += size_of(next);
       if (size > task_size_max || isolation_after(losses_of(next)) != isolation::none ||
-          (timer != nullptr && timer->behind < next.at) || deadlines_.of(next) != 0)
+          (timer != nullptr && timer->behind < next.at))
         break;
       auto request = actor_.predict(next);
-      if (!request) break;
+      if (!request || deadlines_.of(next, request->begin_by) != 0) break;
       requests.push_back(std::move(*request));
     }
     task_.grant = submit_with_state(channel_, std::move(spec), "turns", requests);
+    task_.messages.reserve(requests.size());
     for (auto& one : requests) task_.messages.push_back(std::move(one.message));
   }
 

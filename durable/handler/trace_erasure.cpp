@@ -1,20 +1,17 @@
-// The part of a durable actor that erases its recorded replies and its dead letters when it is forgotten.
-//
-// The turn that forgets the actor empties a first batch of replies. If more is left to do, it stores an entry and a timer.
-// The timer repeats until the rest is erased, so a crash or a change of leader only delays that.
+#include "durable/handler/trace_erasure.hpp"
+
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 #include "durable/controls/states/letter_eraser.hpp"
-#include "durable/handler/actor_handler.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/state/actor_erasure.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "mailbox/message/with_header.hpp"
 
-namespace posthorn {
+namespace posthorn::handling {
 
 namespace {
 
@@ -64,56 +61,64 @@ letter_whereabouts find_letters(queue_port& actor, const std::string& queue_name
 
 }  // namespace
 
-bool actor_handler::has_traces_to_erase() const { return open_trace_erasure::in(entries_).has_value(); }
-
-void actor_handler::set_traces_timer(outgoing& sent, std::int64_t due) const {
-  sent.writes.timers.push_back({{state_.path, std::string{actor_erasure::timer_name}, due, 0,
-                                 order_text{order_text::verb::erase_traces}.as_message(name_)}});
+bool has_traces_to_erase(const actor_instance& actor) {
+  return open_trace_erasure::in(actor.entries).has_value();
 }
 
-void actor_handler::begin_erasing_traces(outgoing& sent, const occasion& when, sequence last_message) {
+void set_traces_timer(const actor_instance& actor, outgoing& sent, std::int64_t due) {
+  sent.writes.timers.push_back({{actor.state.path, std::string{actor_erasure::timer_name}, due, 0,
+                                 order_text{order_text::verb::erase_traces}.as_message(actor.name)}});
+}
+
+void begin_erasing_traces(actor_instance& actor, const request& asked, sequence last_message) {
   // A member of the previous release would overlook the emptied replies, and remove the actor with their keys.
-  if (is_internal_actor(name_) || !is_upgraded_everywhere(node_.schema)) return;
-  const auto until = when.now + std::chrono::milliseconds{requests::key_retention}.count();
-  const bool has_more = replies_.erase_contents(until, sent.writes);
-  if (has_more || has_traces_to_erase() ||
-      find_letters(port_, kind_->dead_letter_queue(), when.box) != letter_whereabouts::nowhere)
-    open_trace_erasure{random_id(node_), last_message, has_more ? until : 0}.store(entries_, sent.writes);
+  if (is_internal_actor(actor.name) || !is_upgraded_everywhere(actor.node.schema)) return;
+  const auto until = asked.when.now + std::chrono::milliseconds{requests::key_retention}.count();
+  const bool has_more = actor.records.replies().erase_contents(until, asked.sent.writes);
+  if (has_more || has_traces_to_erase(actor) ||
+      find_letters(actor.port, actor.kind->dead_letter_queue(), asked.when.box) !=
+          letter_whereabouts::nowhere)
+    open_trace_erasure{random_id(actor.node), last_message, has_more ? until : 0}.store(actor.entries,
+                                                                                        asked.sent.writes);
 }
 
-message_handler::answer actor_handler::erase_traces(outgoing& sent, const occasion& when) {
-  auto pending = open_trace_erasure::in(entries_);
-  if (!pending) return end_if_unborn(sent, when);
+answer erase_traces(actor_instance& actor, const request& asked) {
+  auto pending = open_trace_erasure::in(actor.entries);
+  if (!pending) return actor.end_if_unborn(asked);
   if (pending->replies_until != 0) {
-    if (!replies_.erase_contents(pending->replies_until, sent.writes)) pending->replies_until = 0;
-    pending->store(entries_, sent.writes);
-    set_traces_timer(sent, when.now);
+    if (!actor.records.replies().erase_contents(pending->replies_until, asked.sent.writes))
+      pending->replies_until = 0;
+    pending->store(actor.entries, asked.sent.writes);
+    set_traces_timer(actor, asked.sent, asked.when.now);
     return {};
   }
-  const auto queue = kind_->dead_letter_queue(), id = std::to_string(pending->id);
-  const auto letters = find_letters(port_, queue, when.box);
-  if (letters == letter_whereabouts::nowhere) return end_erasing_traces(id, sent);
+  const auto queue = actor.kind->dead_letter_queue(), id = std::to_string(pending->id);
+  const auto letters = find_letters(actor.port, queue, asked.when.box);
+  if (letters == letter_whereabouts::nowhere) return end_erasing_traces(actor, asked, id);
   const bool are_moving = letters == letter_whereabouts::on_their_way;
-  if (!are_moving) letter_eraser_of(node_).add(queue, name_, id);
-  set_traces_timer(sent, when.now + (are_moving ? moving_letters_delay : letter_erasure_retry));
+  if (!are_moving) letter_eraser_of(actor.node).add(queue, actor.name, id);
+  set_traces_timer(actor, asked.sent,
+                   asked.when.now + (are_moving ? moving_letters_delay : letter_erasure_retry));
   return {};
 }
 
-message_handler::answer actor_handler::end_erasing_traces(std::string_view id, outgoing& sent) {
+answer end_erasing_traces(actor_instance& actor, const request& asked, std::string_view id) {
   // The actor may have been forgotten again.
-  if (const auto pending = open_trace_erasure::in(entries_); !pending || std::to_string(pending->id) != id)
+  if (const auto pending = open_trace_erasure::in(actor.entries);
+      !pending || std::to_string(pending->id) != id)
     return without_effect();
-  entries_.set({open_trace_erasure::entry_tag}, std::nullopt);
-  entries_.commit_turn(sent.writes);
-  sent.writes.timers.push_back(no_deadline(actor_erasure::timer_name));
+  actor.entries.set({open_trace_erasure::entry_tag}, std::nullopt);
+  actor.entries.commit_turn(asked.sent.writes);
+  asked.sent.writes.timers.push_back(actor.cancellation_of(actor_erasure::timer_name));
   return {};
 }
 
-void actor_handler::spare_new_letter(dead_letter& dead) const {
-  if (const auto pending = open_trace_erasure::in(entries_); pending && dead.at > pending->last_message) {
+void spare_new_letter(const actor_instance& actor, dead_letter& dead) {
+  if (const auto pending = open_trace_erasure::in(actor.entries);
+      pending && dead.at > pending->last_message) {
     dead.message = with_header(dead.message, actor_erasure::spared_header,
                                field_value::of_string(std::to_string(pending->id)));
   }
 }
 
-}  // namespace posthorn
+}  // namespace posthorn::handling
