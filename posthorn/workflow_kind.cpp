@@ -143,16 +143,16 @@ void add_to(additions& to, const workflow_parts& parts) {
     }
   };
   for (const auto signal : accepted_signals(parts))
-    add(signal, workflows::signal_handler(definition, signal), &kind->signals);
+    add(signal, workflows::value_handler(definition, workflows::step_kind::signal, signal), &kind->signals);
   for (const auto& [request, reply] : parts.updates) {
-    add(request, workflows::update_handler(definition, request), &kind->updates);
+    add(request, workflows::value_handler(definition, workflows::step_kind::update, request), &kind->updates);
     set_reply_type(*kind, request, reply);
   }
   for (const auto& [question, progress] : parts.queries) {
     add(question, workflows::progress_handler(progress), &kind->queries);
     set_reply_type(*kind, question, progress);
   }
-  add(parts.input, workflows::start_handler(definition, parts.input));
+  add(parts.input, workflows::value_handler(definition, std::nullopt, parts.input));
   if (parts.result) set_reply_type(*kind, parts.input, *parts.result);
   workflows::add_run_handlers(*kind, definition);
   to.kinds.push_back(std::move(kind));

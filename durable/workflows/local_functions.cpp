@@ -123,7 +123,7 @@ private:
       replayed_ =
           functions_of(*make_execution(*now_.turn, *workflow_), std::move(entries), step, now_.turn->now());
     } catch (const run_stopped& stopped) {
-      run_turn::set_stop_reason(*now_.turn, stopped.what());
+      set_stop_reason(*now_.turn, stopped.what());
       throw;
     }
     return replayed_->find(step);

@@ -1,22 +1,14 @@
-// The part of a run's turn that applies the decisions about the attempts of a function: a step or a compensation that
-// a worker or a thread of the node runs.
-//
-// The turn that opens a function puts its record into the run's own mailbox, where it arrives when the step is durable.
-// It is parked while the attempt runs, and its turn then takes the result. After a crash it is still there, and starts the
-// next attempt. Under a limit, its turn only asks for a permit, and the offer takes its place.
-#include "broker/node_context.hpp"
+#include "durable/workflows/run_attempts.hpp"
+
 #include "durable/calls/call_replies.hpp"
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/workflow.capnp.h"
-#include "durable/workflows/local_functions.hpp"
-#include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_outputs.hpp"
 #include "persist/tables/actor_records.hpp"
-
-#include <algorithm>
 
 namespace posthorn::workflows {
 
@@ -24,14 +16,14 @@ namespace {
 
 using calls::decision;
 
+constexpr auto awaited_limits = run_steps::awaited_limits;
+
 step_outcome outcome_of_call(const function_call& call, const decision& last) {
   if (last.what == decision::type::succeed) return {step_end::done, call.result()};
   const bool is_refusal = last.what == decision::type::reject;
   return {step_end::failed, nullptr, last.reason, is_refusal,
           is_refusal && call.attempts.state.so_far().may_have_effect};
 }
-
-constexpr auto awaited_limits = run_steps::awaited_limits;
 
 // The turn of a function's attempt has the correlation id by which its limit knows it.
 std::string_view ticket_of(const raw_turn& turn) { return turn.correlation_id().value_or(""); }
@@ -57,23 +49,8 @@ void leave_awaited_limit(raw_turn& turn) {
 
 }  // namespace
 
-void run_turn::use_local_functions() {
-  if (functions_ != nullptr) return;
-  functions_ = &local_functions_of(turn_, workflow_);
-  functions_->begin_turn(turn_, history_);
-}
-
-function_call& run_turn::call_of(std::string_view id, std::uint32_t step) {
-  return functions_->call_of(id, step, turn_.context().message, *turn_.context().entries);
-}
-
-void run_turn::await_attempts(function_call& call) {
-  functions_->park(call, turn_.context().message.at);
-  turn_.set_wait(turn_wait::parked);
-}
-
-void run_turn::on_attempt(const step_id& of) {
-  use_local_functions();
+void run_attempts::on_attempt(const step_id& of) {
+  if (functions() == nullptr) use_local_functions();
   const auto id = of.of_reply;
   const auto step = of.step;
   if (ticket_of(turn_).size() > actor_entry::key_size_max) return;
@@ -90,7 +67,7 @@ void run_turn::on_attempt(const step_id& of) {
   if (is_current() && run_.state == run_state::running && !history_.closing.find(step)) {
     if (must_queue_result(call)) return steps_.ask_for_attempt(step);
     bool was_open = false;
-    with_execution_for_outcome([&, entry_count = run_.entry_count](run_code& code) {
+    driver_.with_execution_for_outcome([&, entry_count = run_.entry_count](run_code& code) {
       const auto* const spec = code.find_open(step);
       was_open = spec != nullptr && spec->is_function();
       if (!was_open) return;
@@ -99,7 +76,7 @@ void run_turn::on_attempt(const step_id& of) {
       // No attempt starts after a cancellation was confirmed.
       if (run_.is_cancellation_deferred() && call.attempts.is_due()) return steps_.ask_for_attempt(step);
       auto outcome = next_attempt(step, *spec, &code);
-      if (outcome && try_deliver(code, step, std::move(*outcome), 0)) advance(code);
+      if (outcome) driver_.deliver(code, step, std::move(*outcome), 0);
     });
     // Otherwise, an earlier event or the replay may have ended the step in this turn.
     if (was_open || is_waiting() || history_.closing.find(step) || !stop_reason(turn_).empty()) return;
@@ -109,23 +86,32 @@ void run_turn::on_attempt(const step_id& of) {
   if (is_current() && run_.state == run_state::compensating && step != 0 && step == run_.step_count) {
     if (const auto last = history_.last_step_if_open(); last && last->is_function()) {
       auto outcome = next_attempt(step, *last, nullptr);
-      return outcome ? end_compensation(std::move(*outcome)) : void();
+      return outcome ? ending_.end_compensation(std::move(*outcome)) : void();
     }
   }
   leave_awaited_limit(turn_);
-  functions_->mark_forgotten(id);
+  functions()->mark_forgotten(id);
+}
+
+function_call& run_attempts::call_of(std::string_view id, std::uint32_t step) {
+  return functions()->call_of(id, step, turn_.context().message, *turn_.context().entries);
+}
+
+void run_attempts::await_attempts(function_call& call) {
+  functions()->park(call, turn_.context().message.at);
+  turn_.set_wait(turn_wait::parked);
 }
 
 // The message of an attempt is older than its result, which must not overtake the messages that came meanwhile.
-bool run_turn::must_queue_result(function_call& call) const {
+bool run_attempts::must_queue_result(function_call& call) const {
   if (call.attempts.pending().what < decision::type::succeed) return false;
-  const bool is_ahead = functions_->is_result_ahead(call, turn_.context().when.box);
+  const bool is_ahead = functions()->is_result_ahead(call, turn_.context().when.box);
   call.is_result_in_order = true;
   return is_ahead;
 }
 
-std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const step_spec& spec,
-                                                   const run_code* code) {
+std::optional<step_outcome> run_attempts::next_attempt(std::uint32_t step, const step_spec& spec,
+                                                       const run_code* code) {
   using type = decision::type;
   const auto id = steps_.correlation_of(step);
   auto& call = call_of(id, step);
@@ -133,7 +119,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   auto& attempts = call.attempts;
   if (attempts.is_due()) {
     call.set_rules(spec);
-    if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, functions_->waker());
+    if (const auto offer = permits::offer_in(turn_.message())) attempts.claim(*offer, functions()->waker());
   }
   calls::limit_use limit{spec.options, spec.name, turn_.context().kind.name};
   const auto& next = attempts.decide(limit);
@@ -141,7 +127,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   if (!next.reason.empty())
     turn_.note_failed_attempt(id, so_far.failed + so_far.lost + (next.what == type::reject ? 1 : 0),
                               next.reason);
-  if (next.what == type::start) functions_->start_attempt(call, id, spec, std::move(limit), code);
+  if (next.what == type::start) functions()->start_attempt(call, id, spec, std::move(limit), code);
   if (next.what == type::wait || next.what == type::start) {
     await_attempts(call);
     return std::nullopt;
@@ -157,11 +143,11 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
                                  : so_far.overdue != 0 || so_far.stop_by > turn_.context().when.now;
   if (is_last && (!has_open_ends || spec.kind == step_kind::compensate)) {
     steps_.mark_settled(step);
-    functions_->mark_forgotten(id);
+    functions()->mark_forgotten(id);
   } else {
     // The run may sleep now, and must not forget its attempts.
     if (so_far.may_have_effect) history_.set_attempts(step, so_far);
-    functions_->mark_applied(call);
+    functions()->mark_applied(call);
   }
   if (is_last) return outcome_of_call(call, next);
   if (next.what == type::ask_for_permit) {
@@ -172,7 +158,7 @@ std::optional<step_outcome> run_turn::next_attempt(std::uint32_t step, const ste
   return std::nullopt;
 }
 
-void run_turn::close_function(const history_entry& closing) {
+void run_attempts::close_function(const history_entry& closing) {
   using type = decision::type;
   const auto id = steps_.correlation_of(closing.step);
   auto& call = call_of(id, closing.step);
@@ -186,14 +172,14 @@ void run_turn::close_function(const history_entry& closing) {
     steps_.wait_for_closing(closing.step, turn_.now() + (left + calls::closing_time_limit).count());
     return steps_.ask_for_attempt(closing.step, left);
   }
-  functions_->mark_forgotten(id);
+  functions()->mark_forgotten(id);
   if (next.what == type::close_unknown)
-    return close_step(closing, {step_end::unknown, nullptr, std::string{unconfirmed_reason}});
+    return ending_.close_step(closing, {step_end::unknown, nullptr, std::string{unconfirmed_reason}});
   if (const auto& last = call.attempts.pending(); last.what >= type::retry)
-    return close_step(closing, outcome_of_call(call, last));
+    return ending_.close_step(closing, outcome_of_call(call, last));
   const bool never_started = !so_far.may_have_effect;
-  close_step(closing,
-             {step_end::withdrawn, nullptr, never_started ? "it had not started" : "", never_started});
+  ending_.close_step(
+      closing, {step_end::withdrawn, nullptr, never_started ? "it had not started" : "", never_started});
 }
 
 }  // namespace posthorn::workflows

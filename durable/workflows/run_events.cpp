@@ -1,87 +1,70 @@
-// The part of a run's turn that decides which event the code gets next.
-//
-// Among the open steps, a message counts from when it was stored, and a deadline from when it was due. The mailbox has
-// the messages in that order, but not the reminders: a step that starts again sets its reminder anew, behind the backlog.
-// So each turn first passes the deadlines that were due before its message, and a reminder only makes a turn happen.
-#include <algorithm>
-#include <set>
+#include "durable/workflows/run_events.hpp"
+
+#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "broker/node_context.hpp"
-#include "durable/workflows/run_turn.hpp"
+#include "broker/publishing/hidden_failures.hpp"
+#include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
+#include "durable/kinds/actor_command.hpp"
+#include "durable/turns/json_bodies.hpp"
+#include "durable/workflows/run_host.hpp"
+#include "durable/workflows/run_senders.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
 
 namespace posthorn::workflows {
 
-run_turn::waiting_event run_turn::next_event(const run_code& code) {
-  auto message = next_message(code);
-  // The message of an attempt may be older than the kept ones.
-  horizon_ = std::max(horizon_, message.time);
-  auto deadline = next_deadline(code);
-  const bool is_message_first = message.step != 0 && (deadline.step == 0 || message.time <= deadline.time);
-  return is_message_first ? std::move(message) : std::move(deadline);
+void check_size(const actor_kind& kind, const value& message) {
+  if (kind.make_remote == nullptr || message.body.size() <= run_host::value_size_max) return;
+  const auto type = message.json_type.empty() ? readable_type(type_text(message.type)) : message.json_type;
+  throw unreadable_message{"the message " + in_quotes(type) + " is too large for a worker"};
 }
 
-run_turn::waiting_event run_turn::next_message(const run_code& code) {
-  waiting_event out;
-  if (run_.signal_count + run_.update_count == 0) return out;
-  // If several steps wait for the same type, the oldest gets the message.
-  std::set<std::pair<step_kind, std::uint64_t>> seen;
-  code.each_open([&](std::uint32_t step, const step_spec& spec) {
-    if (!reads_inbox(spec.kind) || !seen.emplace(spec.kind, spec.result_type).second) return;
-    if (out.step != 0 && has_defect("signals_by_step")) return;
-    auto first = history_.inbox_of(spec.kind).first_of(spec.result_type);
-    if (first.content && (out.step == 0 || first.precedes(out.message)))
-      out = {step, first.stored_at, std::move(first)};
-  });
-  return out;
-}
-
-run_turn::waiting_event run_turn::next_deadline(const run_code& code) {
-  // This saves a run with thousands of open steps from visiting them in each turn.
-  if (horizon_ <= first_deadline_ && due_step_ == 0) return {};
-  waiting_event out{.time = INT64_MAX};
-  code.each_open([&](std::uint32_t step, const step_spec& spec) {
-    auto time = has_defect("deadlines_by_reminder") ? INT64_MAX : clock_.deadline_of(spec);
-    if (step == due_step_) time = std::min(time, horizon_ - 1);
-    if (time < out.time) out = {step, time};
-  });
-  first_deadline_ = out.time;
-  return out.time < horizon_ ? out : waiting_event{};
-}
-
-bool run_turn::try_deliver(run_code& code, waiting_event event) {
-  const auto& spec = *code.find_open(event.step);
-  const auto since = event.time > 0 ? clock_.date_of(event.time) : run_.last_since;
-  if (!event.message.content) return try_deliver(code, event.step, outcome_at_deadline(spec), since);
-  history_.inbox_of(spec.kind).take(event.message);
-  history_.keep_caller(event.step, event.message.caller);
-  return try_deliver(code, event.step, {step_end::done, std::move(event.message.content)}, since);
-}
-
-// `since` is 0 if the event counts from now.
-bool run_turn::try_deliver(run_code& code, std::uint32_t step, step_outcome how, std::int64_t since) {
-  history_entry end{history_entry::event::ended, step, event_time(), {}, std::move(how)};
-  end.resumes_losers = true;
-  end.since = since == 0 ? end.at : std::min(std::max(since, run_.last_since), end.at);
-  return code.try_deliver(std::move(end));
-}
-
-void run_turn::on_due(run_code& code, std::uint32_t step) {
-  // Code that has ended gets no more events. But its sends may wait behind this step.
-  if (code.has_ended() || code.continuation()) {
-    if (try_deliver(code, step, outcome_at_deadline(*code.find_open(step)), 0)) advance(code);
-    return;
+step_outcome outcome_of_reply(const actor_kind& kind, const envelope& reply, const step_spec& spec) {
+  const auto type = text_property(reply.properties(), property::type).value_or("");
+  const auto failed = [type](std::string why) {
+    const bool is_status =
+        type.starts_with("posthorn.") && type != requests::done_type && type != requests::result_type;
+    return step_outcome{.end = step_end::failed, .reason = std::move(why), .is_handled = !is_status};
+  };
+  if (type == requests::due_type) return outcome_at_deadline(spec);
+  if (type == error_reply_type) {
+    const auto given = requests::options::of(reply.properties());
+    return {.end = step_end::failed,
+            .reason = error_in(reply),
+            .is_refusal = given.is_refused || given.is_refused_repeat,
+            .is_repeat = given.is_refused_repeat,
+            .is_exception = quotes_exception(reply)};
   }
-  if (horizon_ == 0) horizon_ = clock_.now() + 1;
-  due_step_ = step;
-  advance(code);
-  due_step_ = 0;
-  // Earlier events have used up this turn.
-  if (!is_waiting() && run_.state == run_state::running && code.find_open(step) != nullptr)
-    turn_.post_step(turn_.correlation_id().value_or(""));
+  if (kind.reads_only_json() && spec.kind != step_kind::compensate && type != requests::done_type) {
+    const auto body = reply.body();
+    if (body.size() > run_host::value_size_max ||
+        !is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max))
+      return failed(in_quotes(spec.name) + " sent a reply that is not JSON, or is too large for a worker");
+    return {step_end::done, std::make_shared<const value>(json_value_of(requests::result_type, body))};
+  }
+  if (spec.result_type == 0) return {};
+  if (type == requests::done_type)
+    return failed(in_quotes(spec.name) + " handled the request, but did not reply");
+  const auto schema = find_type(kind, spec.result_type).value();
+  if (!type.empty() && type != requests::result_type && type != type_text(spec.result_type) &&
+      type != struct_name(schema)) {
+    return failed(in_quotes(spec.name) + " replied with " + in_quotes(readable_type(type)) + ", not with " +
+                  struct_name(schema));
+  }
+  try {
+    value result{spec.result_type,
+                 flat_body(schema, reply.body(), body_format_of(reply), unknown_fields_of(reply))};
+    check_size(kind, result);
+    return {step_end::done, std::make_shared<const value>(std::move(result))};
+  } catch (const unreadable_message& e) {
+    return failed(in_quotes(spec.name) + " sent an unreadable reply: " + e.what());
+  }
 }
 
-step_outcome run_turn::outcome_at_deadline(const step_spec& spec) {
+step_outcome outcome_at_deadline(const step_spec& spec) {
   if (spec.kind == step_kind::sleep) return {};
   const auto* const missing = spec.kind == step_kind::signal   ? "no signal "
                               : spec.kind == step_kind::update ? "no update "
@@ -89,6 +72,20 @@ step_outcome run_turn::outcome_at_deadline(const step_spec& spec) {
                                                                : "no reply from ";
   return {step_end::timed_out, nullptr,
           missing + in_quotes(spec.name) + " within " + std::to_string(spec.limit.count()) + " ms"};
+}
+
+history_entry begin_event(value_ptr input, std::string_view user, std::int64_t at) {
+  return {.at = at,
+          .spec = {.input = std::move(input), .receiver = sender_of_user(user)},
+          .resumes_losers = true};
+}
+
+history_entry end_event(const run_record& run, std::uint32_t step, step_outcome how, std::int64_t at,
+                        std::int64_t since) {
+  history_entry out{history_entry::event::ended, step, at, {}, std::move(how)};
+  out.resumes_losers = true;
+  out.since = since == 0 ? at : std::min(std::max(since, run.last_since), at);
+  return out;
 }
 
 }  // namespace posthorn::workflows

@@ -14,7 +14,7 @@ namespace {
 exported_run run_to_export(raw_turn& turn) {
   const run_history history{turn};
   const auto& run = history.record;
-  const auto problem = run_turn::stop_reason(turn);
+  const auto problem = stop_reason(turn);
   if (run.state == run_state::none) {
     if (!problem.empty()) throw turn_error{"there is no history yet, because " + problem};
     turn.mark_not_found();

@@ -163,7 +163,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   const auto& kind = turn.context().kind;
   const run_history history{turn};
   const auto& run = history.record;
-  const auto problem = run_turn::stop_reason(turn);
+  const auto problem = stop_reason(turn);
   if (run.state == run_state::none && problem.empty()) {
     turn.mark_not_found();
     throw turn_error{"there is no run " + in_quotes(turn.self())};

@@ -1,15 +1,17 @@
-// The part of a run's turn that starts the run, and decides what a further start with the same id does.
-#include <algorithm>
+#include "durable/workflows/run_start.hpp"
+
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
-#include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/state/actor_entries.hpp"
+#include "durable/workflows/run_events.hpp"
 #include "durable/workflows/run_senders.hpp"
-#include "durable/workflows/run_turn.hpp"
 #include "durable/workflows/start_request.hpp"
 #include "mailbox/message/calling_user.hpp"
+#include "persist/tables/actor_records.hpp"
+
+#include <algorithm>
 
 namespace posthorn::workflows {
 
@@ -25,36 +27,37 @@ bool may_join_by_start(std::string_view user_text, std::string_view starter) {
 
 }  // namespace
 
-void run_turn::on_start(value input) {
-  check_size(input);
+void run_start::on_start(value input) {
+  check_size(turn_.context().kind, input);
   const auto headers = start_headers::of(turn_.message().properties());
   const auto policy = headers.reuse.value_or(workflow_.reuse);
   const bool is_taken = run_.state != run_state::none && !(policy == id_reuse::start_new && run_.has_ended());
   if (is_taken && !may_join_by_start(user_of(turn_.message()), run_.starter))
-    return decline("another user has started the run " + in_quotes(turn_.self()) + ": use another id");
+    return callers_.decline("another user has started the run " + in_quotes(turn_.self()) +
+                            ": use another id");
   if (!admit_start(input, policy, headers.parent_continuations)) return;
   const auto again = restart_for_parent();
-  if (const auto why = again == run_restart::none ? "" : undo_in_doubt(); !why.empty())
-    return decline("the run " + in_quotes(turn_.self()) + " cannot run again yet: " + why);
-  if (run_.state != run_state::none) note_joiner();
+  if (const auto why = again == run_restart::none ? "" : ending_.undo_in_doubt(); !why.empty())
+    return callers_.decline("the run " + in_quotes(turn_.self()) + " cannot run again yet: " + why);
+  if (run_.state != run_state::none) callers_.note_joiner();
   if (run_.has_ended() && again == run_restart::none) {
-    tell(turn_.caller(), raw_turn::reply_way::now);
+    callers_.tell(turn_.caller(), raw_turn::reply_way::now);
     return history_.save();
   }
-  if (!add_caller()) return;
+  if (!callers_.add_caller()) return;
   if (run_.state != run_state::none && again == run_restart::none) return history_.save();
   run_.parent_continuations = headers.parent_continuations;
   if (again != run_restart::none) {
     run_.next_input = std::make_shared<const value>(std::move(input));
-    return retry(again);
+    return ending_.retry(again);
   }
   begin_run(std::move(input));
-  with_execution(nullptr, /*is_new=*/true);
+  driver_.start_code();
 }
 
-void run_turn::on_start_request(std::span<const std::byte> body) {
+void run_start::on_start_request(std::span<const std::byte> body) {
   auto asked = start_request::of(turn_.context().kind, body);
-  check_size(asked.input);
+  check_size(turn_.context().kind, asked.input);
   if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
   const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
   if (!only_signals &&
@@ -66,20 +69,21 @@ void run_turn::on_start_request(std::span<const std::byte> body) {
     begin_run(std::move(asked.input));
   }
   if (asked.message && (!run_.has_live_code() || run_.is_cancelled))
-    return decline(std::string{run_ended_reason});
-  if (asked.message && !keep_message(asked.read_by, *asked.message)) return;
-  if (asked.read_by != step_kind::update) reply_json(starts ? R"({"started":true})" : R"({"started":false})");
+    return callers_.decline(std::string{run_ended_reason});
+  if (asked.message && !driver_.keep_message(asked.read_by, *asked.message)) return;
+  if (asked.read_by != step_kind::update)
+    callers_.reply_json(starts ? R"({"started":true})" : R"({"started":false})");
   if (starts && asked.delay.count() != 0) {
     run_.begins_at = turn_.now() + asked.delay.count();
     turn_.remind_step(run_reminder, asked.delay, steps_.correlation_of(0));
     return history_.save();
   }
-  if (starts) return with_execution(nullptr, /*is_new=*/true);
-  if (asked.message) offer_messages();
+  if (starts) return driver_.start_code();
+  if (asked.message) driver_.offer_messages();
 }
 
 // The history begins again, so that the time of the code begins now. It must not go back for a signal that has waited.
-void run_turn::end_delay() {
+void run_start::end_delay() {
   run_.begins_at = 0;
   begin_history(history_.read().front().spec.input, run_.key_state);
   run_.last_since = turn_.now();
@@ -87,7 +91,7 @@ void run_turn::end_delay() {
   history_.save();
 }
 
-void run_turn::begin_run(value input) {
+void run_start::begin_run(value input) {
   run_.state = run_state::running;
   run_.started_at = turn_.now();
   if (run_.parent == run_record::no_parent) run_.starter = sender_of_message(turn_);
@@ -101,7 +105,7 @@ void run_turn::begin_run(value input) {
                 is_child ? requests::options::of(turn_.message().properties()).key_seed : 0);
 }
 
-bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations) {
+bool run_start::admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations) {
   if (run_.state == run_state::none || has_defect("reuse_joins")) return true;
   const bool is_parent = is_from_parent();
   const auto asked = requests::options::of(turn_.message().properties());
@@ -118,7 +122,8 @@ bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t pa
                         (is_other ? " exists with another input"
                                   : " was started before its parent continued as new or was replaced");
   if (policy != id_reuse::join) {
-    decline(conflict + (run_.has_ended() ? ": use another id, or the policy 'new'" : ", and has not ended"));
+    callers_.decline(conflict +
+                     (run_.has_ended() ? ": use another id, or the policy 'new'" : ", and has not ended"));
     return false;
   }
   if (auto& node = turn_.context().node; node.deaths.take(node.now()))
@@ -127,12 +132,12 @@ bool run_turn::admit_start(const value& input, id_reuse policy, std::uint64_t pa
   return true;
 }
 
-bool run_turn::replace_run() {
+bool run_start::replace_run() {
   const auto why = run_.has_failed_compensation ? "retry or skip its failed compensation"
                    : !run_.callers.empty()      ? "its parent still waits for it"
-                                                : undo_in_doubt();
+                                                : ending_.undo_in_doubt();
   if (!why.empty()) {
-    decline("the run " + in_quotes(turn_.self()) + " cannot be replaced: " + why);
+    callers_.decline("the run " + in_quotes(turn_.self()) + " cannot be replaced: " + why);
     return false;
   }
   steps_.forget_closing();
@@ -148,14 +153,14 @@ bool run_turn::replace_run() {
   return true;
 }
 
-bool run_turn::is_from_parent() const {
+bool run_start::is_from_parent() const {
   const auto caller = turn_.caller();
   return requests::is_step(caller.to, caller.correlation) &&
          (run_.parent.empty() || run_.parent == caller.to);
 }
 
 // Notes who starts the run. Only the parent that first started it can make it run again.
-run_restart run_turn::restart_for_parent() {
+run_restart run_start::restart_for_parent() {
   const auto caller = turn_.caller();
   const bool is_step = requests::is_step(caller.to, caller.correlation);
   if (run_.state == run_state::none) run_.parent = is_step ? caller.to : run_record::no_parent;
@@ -172,41 +177,12 @@ run_restart run_turn::restart_for_parent() {
                                                                                 : run_restart::none;
 }
 
-void run_turn::on_join() {
-  if (refuse_if_missing()) return;
+void run_start::on_join() {
+  if (callers_.refuse_if_missing()) return;
   if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
-  if (run_.has_ended()) return tell(turn_.caller(), raw_turn::reply_way::now);
-  note_joiner();
-  if (add_caller()) history_.save();
-}
-
-// Each turn writes the record, so the list is short.
-void run_turn::note_joiner() {
-  constexpr std::size_t joiners_max = 8;
-  auto& joiners = run_.joiners;
-  if (joiners.size() >= joiners_max || turn_.reply_to() == run_.parent) return;
-  auto sender = sender_of_message(turn_);
-  if (sender != run_.starter && std::ranges::find(joiners, sender) == joiners.end())
-    joiners.push_back(std::move(sender));
-}
-
-bool run_turn::add_caller() {
-  auto& callers = run_.callers;
-  if (callers.size() >= callers_max) {
-    // Clients that have given up and asked again are the likely cause.
-    const auto oldest =
-        std::ranges::find_if(callers, [](const auto& one) { return one.find(" clients/") != one.npos; });
-    if (oldest == callers.end()) {
-      refuse(std::to_string(callers_max) + " callers already wait for the run " + in_quotes(turn_.self()));
-      return false;
-    }
-    callers.erase(oldest);
-  }
-  if (const auto& caller = turn_.defer(); !caller.to.empty()) {
-    if (auto text = caller.text(); std::ranges::find(callers, text) == callers.end())
-      callers.push_back(std::move(text));
-  }
-  return true;
+  if (run_.has_ended()) return callers_.tell(turn_.caller(), raw_turn::reply_way::now);
+  callers_.note_joiner();
+  if (callers_.add_caller()) history_.save();
 }
 
 }  // namespace posthorn::workflows

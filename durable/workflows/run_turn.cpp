@@ -1,179 +1,99 @@
 #include "durable/workflows/run_turn.hpp"
 
-#include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "broker/node_context.hpp"
-#include "broker/publishing/hidden_failures.hpp"
-#include "durable/encoding/known_types.hpp"
-#include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
-#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
-#include "durable/turns/key_epochs.hpp"
-#include "durable/turns/local_calls.hpp"
 #include "durable/workflows/function_calls.hpp"
-#include "durable/workflows/run_senders.hpp"
+#include "durable/workflows/run_attempts.hpp"
+#include "durable/workflows/run_commands.hpp"
+#include "durable/workflows/run_events.hpp"
+#include "durable/workflows/run_start.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_outputs.hpp"
-#include "durable/workflows/step_states.hpp"
-#include "durable/workflows/value_digest.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
-#include <set>
 
 namespace posthorn::workflows {
 
-struct run_turn::kept_execution {
-  std::unique_ptr<run_code> code;
-  std::uint64_t nonce = 0;
-  std::uint32_t entry_count = 0;
-  std::string stop_reason;
-  std::int64_t first_deadline = 0;
+namespace {
+
+class run_turn : run_part {
+public:
+  explicit run_turn(const run_part& shared) : run_part{shared} {
+    if (host_ != nullptr) {
+      functions()->begin_turn(turn_, history_);
+    } else if (functions() != nullptr ||
+               (turn_.context().functions != nullptr && run_.undo_count >= sharing_min)) {
+      use_local_functions();
+    }
+  }
+
+  void on_command(std::string_view type, std::span<const std::byte> body);
+  void on_value(std::optional<step_kind> read_by, value given);
+
+private:
+  void on_signal(const value& signal);
+  void on_update(const value& update);
+  // A message with the correlation id of a step.
+  void on_reply();
+  void on_resend();
+  void on_late_reply(const history_entry& closing, bool is_overdue);
+
+  run_callers callers_{*this};
+  run_rewind rewind_{*this, [this] { driver_.start_code(); }};
+  run_ending ending_{*this, callers_, rewind_};
+  run_driver driver_{*this, callers_, ending_};
+  run_attempts attempts_{*this, ending_, driver_};
+  run_start start_{*this, callers_, ending_, driver_};
+  run_commands commands_{*this, callers_, ending_, driver_};
 };
 
-std::unique_ptr<execution> make_execution(const raw_turn& turn, const workflow_definition& workflow) {
-  if (const auto crash = turn.context().when.crash; !crash.empty()) throw run_stopped{std::string{crash}};
-  return std::make_unique<execution>(
-      turn.self(), &workflow.code,
-      code_rules{release_hash(turn.context().kind.release), &workflow.revisions,
-                 /*is_check=*/false, turn.context().kind.hooks});
+void run_turn::on_command(std::string_view type, std::span<const std::byte> body) {
+  static constexpr std::size_t reason_size_max = 1000;
+  const auto reason = [body] { return text_field(body, "reason").substr(0, reason_size_max); };
+  if (type == requests::step_reply_type) return on_reply();
+  if (type == requests::start_type) return start_.on_start_request(body);
+  if (type == requests::join_type) return start_.on_join();
+  if (type == requests::terminate_type) return commands_.on_terminate(reason());
+  if (type == requests::skip_type) return commands_.on_skip(step_field(body));
+  if (type == requests::reset_type) return commands_.on_reset(step_field(body), text_field(body, "confirm"));
+  if (type == requests::retry_type) return commands_.on_retry();
+  expects(type == requests::cancel_type, "each command of a run has its function");
+  if (!callers_.release_joiner(text_field(body, "from"), text_field(body, "correlation")))
+    commands_.on_cancel(reason());
 }
 
-run_turn::run_turn(raw_turn& turn, const workflow_definition& workflow, run_host* host)
-    : turn_{turn}, workflow_{workflow}, host_{host}, history_{turn} {
-  const auto* const local = turn.context().functions;
-  if (host_ != nullptr) {
-    functions_ = &host_->functions();
-    functions_->begin_turn(turn_, history_);
-  } else if (local != nullptr && (local->calls || run_.undo_count >= sharing_min)) {
-    use_local_functions();
+void run_turn::on_value(std::optional<step_kind> read_by, value given) {
+  if (!read_by) return start_.on_start(std::move(given));
+  read_by == step_kind::update ? on_update(given) : on_signal(given);
+}
+
+void run_turn::on_signal(const value& signal) {
+  if (run_.state == run_state::none) {
+    // The start may be waiting, because its first turn has stopped the run.
+    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
+    return turn_.reject("there is no run " + in_quotes(turn_.self()) + ": start it before you signal it");
   }
-}
-
-std::string run_turn::stop_reason(const raw_turn& turn) {
-  return turn.memory() ? static_cast<const kept_execution*>(turn.memory().get())->stop_reason : std::string{};
-}
-
-void run_turn::set_stop_reason(raw_turn& turn, const std::string& reason) {
-  turn.memory() = std::make_shared<kept_execution>(kept_execution{nullptr, 0, 0, reason});
-}
-
-bool run_turn::has_defect(std::string_view name) const {
-  return turn_.context().node.faults.in_workflows == name;
-}
-
-std::unique_ptr<run_code> run_turn::make_code(bool is_probe) const {
-  if (host_ != nullptr) return host_->make_code(is_probe);
-  return make_execution(turn_, workflow_);
-}
-
-void run_turn::check_size(const value& message) const {
-  if (host_ == nullptr || message.body.size() <= run_host::value_size_max) return;
-  const auto type = message.json_type.empty() ? readable_type(type_text(message.type)) : message.json_type;
-  throw unreadable_message{"the message " + in_quotes(type) + " is too large for a worker"};
-}
-
-void run_turn::stop_without_code(const std::string& why) {
-  const auto reason = "the run " + in_quotes(turn_.self()) + " has stopped: " + why;
-  set_stop_reason(turn_, reason);
-  throw run_stopped{reason};
-}
-
-void run_turn::wake_later() { turn_.post_step(steps_.correlation_of(0)); }
-
-void run_turn::with_execution(const std::function<void(run_code&)>& work, bool is_new) {
-  use_execution(work, is_new, /*catches_up=*/false);
-}
-
-void run_turn::with_execution_for_outcome(const std::function<void(run_code&)>& work) {
-  use_execution(work, /*is_new=*/false, /*catches_up=*/true);
-}
-
-void run_turn::use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up) {
-  auto& memory = turn_.memory();
-  if (!memory) memory = std::make_shared<kept_execution>();
-  const auto kept = std::static_pointer_cast<kept_execution>(memory);
-  // A later message must not overtake the one that waits.
-  if (!kept->stop_reason.empty()) throw run_stopped{kept->stop_reason};
-  if (const auto crash = turn_.context().when.crash; !crash.empty())
-    stop_without_code(std::string{crash} + last_step_in_words(history_));
-  if (host_ != nullptr && !is_new && host_->is_behind()) return turn_.set_wait(turn_wait::parked);
-  auto code = std::move(kept->code);
-  const bool replays = !code || kept->nonce != run_.nonce || kept->entry_count != run_.entry_count;
-  const auto nonce = run_.nonce;
-  const auto entry_count = run_.entry_count;
-  const auto first_deadline = first_deadline_ = replays ? 0 : kept->first_deadline;
-  const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
-  bool has_taken_message = is_new, has_checkpoint = false;
-  // A replay that has added nothing need not be repeated when the turn runs again.
-  const auto keep_checkpoint = [&] {
-    if (!has_checkpoint) return;
-    code->restore_checkpoint();
-    *kept = {std::move(code), nonce, entry_count, {}, first_deadline};
-  };
-  try {
-    if (replays) {
-      code = make_code(/*is_probe=*/false);
-      if (!code->try_replay(history_.read(), turn_.now())) {
-        if (!is_new || turn_.waits() != turn_wait::parked) return;
-        // A run starts without a worker, too, so that operators can list and cancel it.
-        turn_.set_wait(turn_wait::none);
-        history_.save();
-        return wake_later();
-      }
-      if (host_ == nullptr) run_.release.clear();
-      // Events that wait are left to `work`, so that the replay is kept while a worker runs them.
-      advance(*code, work ? 0 : events_per_turn);
-      if (is_waiting()) return;
-    }
-    code->set_checkpoint();
-    has_checkpoint = run_.entry_count == entry_count;
-    // If the code stops at an earlier event, the turn's message has to stay.
-    if (catches_up && goes_on() && next_event(*code).step != 0) advance(*code, events_before_outcome);
-    has_taken_message = true;
-    if (work && goes_on() && !is_waiting()) work(*code);
-    if (is_waiting()) return keep_checkpoint();
-  } catch (const run_stopped& stopped) {
-    const bool records = has_taken_message && code->has_stopped() && !has_defect("outcome_lost");
-    if (records) record_before_stop(*code);
-    kept->stop_reason = stopped.what();
-    if (records) return;
-    throw;
+  if (!run_.has_live_code() && requests::options::of(turn_.message().properties()).replies_always) {
+    refuse(std::string{run_ended_reason});
+    if (turn_.reply_to()) return;
   }
-  history_.save();
-  if (!goes_on()) return memory.reset();
-  *kept = {std::move(code), run_.nonce, run_.entry_count, {}, first_deadline_};
+  if (!driver_.keep_message(step_kind::signal, signal)) return;
+  if (run_.has_ended()) turn_.count(run_event::unread_signal);
+  driver_.offer_messages();
 }
 
-// A cancellation needs the outcome and the compensations. Steps after them are left out, so that a fix may change them.
-void run_turn::record_before_stop(run_code& code) {
-  auto entries = code.take_new_entries();
-  // An exception in C++ removes the signal handlers of its scopes, which the fixed code does not do.
-  const auto is_needed = [](const history_entry& entry) {
-    if (entry.what != history_entry::event::ended) return entry.spec.kind == step_kind::on_failure;
-    return entry.is_delivery() || entry.spec.kind != step_kind::signal;
-  };
-  while (!entries.empty() && !is_needed(entries.back())) entries.pop_back();
-  if (!entries.empty()) entries.back().is_unfinished = true;
-  carry_out(code, std::move(entries));
-  history_.save();
-  // This message waits in the place of the one that was taken. It lists the problem, and wakes the run under a new program.
-  wake_later();
-}
-
-void run_turn::begin_history(value_ptr input, std::uint64_t key_seed) {
-  expects(history_.unsent.empty(), "no unsent step is lost with its history");
-  steps_.forget_closing();
-  history_.clear();
-  run_.nonce = random_id_in_turn(turn_.context().node);
-  run_.key_state = key_seed;
-  history_.append(
-      {.at = event_time(),
-       .spec = {.input = std::move(input), .receiver = sender_of_user(user_in_sender(run_.starter))},
-       .resumes_losers = true});
+void run_turn::on_update(const value& update) {
+  if (run_.state == run_state::none) {
+    if (const auto why = stop_reason(turn_); !why.empty()) throw run_stopped{why};
+    turn_.mark_not_found();
+    return callers_.decline("there is no run " + in_quotes(turn_.self()));
+  }
+  if (!run_.has_live_code() || run_.is_cancelled) return callers_.decline(std::string{run_ended_reason});
+  if (driver_.keep_message(step_kind::update, update)) driver_.offer_messages();
 }
 
 void run_turn::on_reply() {
@@ -196,47 +116,23 @@ void run_turn::on_reply() {
   };
   if (is_reply_only && id.what != role::reply) return;
   if (id.what == role::resend) return on_resend();
-  if (id.what == role::cancellation) return on_deferred_cancellation();
-  if (id.what == role::attempt) return on_attempt(id);
+  if (id.what == role::cancellation) return commands_.on_deferred_cancellation();
+  if (id.what == role::attempt) return attempts_.on_attempt(id);
   if (id.nonce != run_.nonce) return;
-  if (run_.begins_at != 0) return step == 0 && !is_reply_only ? end_delay() : void();
+  if (run_.begins_at != 0) return step == 0 && !is_reply_only ? start_.end_delay() : void();
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
-    const bool is_due = text_property(turn_.message().properties(), property::type) == requests::due_type;
-    // A reminder comes after all messages of its own millisecond.
-    if (is_due && horizon_ != 0) ++horizon_;
-    bool was_open = false;
-    const auto end_step = [&](run_code& code) {
-      const auto* const open = code.find_open(step);
-      was_open = open != nullptr;
-      if (!was_open || open->kind == step_kind::on_cancel || !may_end(*open)) return advance(code);
-      if (is_due) return on_due(code, step);
-      if (try_deliver(code, step, outcome_of_reply(*open), horizon_ != 0 ? clock_.date_of(horizon_) : 0))
-        advance(code);
-    };
-    is_due ? with_execution(end_step) : with_execution_for_outcome(end_step);
+    const bool was_open = driver_.end_step(step, may_end);
     // Otherwise, an earlier event or changed code may have ended the step in this turn.
     if (was_open || is_waiting() || id.nonce != run_.nonce) return;
   }
   if (const auto closing = history_.closing.find(step))
     return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
   if (is_reply_only) return;
-  if (run_.has_ended() && step == 0) return forget_if_due();
+  if (run_.has_ended() && step == 0) return ending_.forget_if_due();
   if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
-    return end_compensation(outcome_of_reply({step_kind::compensate}));
-  if ((host_ != nullptr || run_.had_unknown_outcome) && step != 0) on_reply_after_unknown(step);
-}
-
-void run_turn::forget_if_due() {
-  if (run_.has_failed_compensation || !run_.callers.empty()) return;
-  const auto owed = undo_in_doubt();
-  const auto retention = owed.empty() ? workflow_.retention : std::max(workflow_.retention, doubt_retention);
-  // The reminder of a continuation may arrive after a cancellation.
-  const auto left = std::chrono::milliseconds{run_.ended_at - turn_.now()} + retention;
-  if (left.count() > 0) return turn_.remind_step(run_reminder, left, steps_.correlation_of(0));
-  if (!owed.empty())
-    turn_.context().node.log(log_severity::warning,
-                             "the run " + in_quotes(turn_.self()) + " is forgotten, but " + run_.warning);
-  turn_.forget();
+    return ending_.end_compensation(
+        outcome_of_reply(turn_.context().kind, turn_.message(), {step_kind::compensate}));
+  if ((host_ != nullptr || run_.had_unknown_outcome) && step != 0) ending_.on_reply_after_unknown(step);
 }
 
 void run_turn::on_resend() {
@@ -244,8 +140,8 @@ void run_turn::on_resend() {
   if (!first) return;
   steps_.resend();
   history_.save();
-  if (run_.state == run_state::running) return with_execution([this](run_code& code) { advance(code); });
-  if (!steps_.gets_reply(first->spec)) end_compensation({});
+  if (run_.state == run_state::running) return driver_.resume();
+  if (!steps_.gets_reply(first->spec)) ending_.end_compensation({});
 }
 
 void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
@@ -257,191 +153,41 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
     return steps_.wait_for_closing(closing.step, requests::options::of(properties).deadline);
   if (is_overdue) {
     // A late result has waited for an earlier attempt. The undo still needs it.
-    const auto* const call = closing.spec.kind == step_kind::function && functions_ != nullptr
-                                 ? &call_of(steps_.correlation_of(closing.step), closing.step)
+    const auto* const call = closing.spec.kind == step_kind::function && functions() != nullptr
+                                 ? &attempts_.call_of(steps_.correlation_of(closing.step), closing.step)
                                  : nullptr;
     const bool has_result =
         call != nullptr && call->attempts.pending().what == calls::decision::type::succeed;
-    return close_step(
+    return ending_.close_step(
         closing,
         {step_end::unknown, has_result ? call->result() : nullptr,
          closing.spec.kind == step_kind::call    ? "it had not ended when the activity's time limit passed"
          : closing.spec.kind == step_kind::child ? "a promotion, restore or recovery has lost the child"
                                                  : "it had not ended a minute after it was withdrawn"});
   }
-  if (type != requests::withdrawn_type) return close_step(closing, outcome_of_reply(closing.spec));
-  close_step(closing, requests::options::of(properties).is_unconfirmed
-                          ? step_outcome{step_end::unknown, nullptr, std::string{unconfirmed_reason}}
-                          : step_outcome{step_end::withdrawn});
+  if (type != requests::withdrawn_type)
+    return ending_.close_step(closing, outcome_of_reply(turn_.context().kind, turn_.message(), closing.spec));
+  ending_.close_step(closing, requests::options::of(properties).is_unconfirmed
+                                  ? step_outcome{step_end::unknown, nullptr, std::string{unconfirmed_reason}}
+                                  : step_outcome{step_end::withdrawn});
 }
 
-void run_turn::close_step(const history_entry& closing, step_outcome how) {
-  // The entry means nothing to the code, which therefore needs no replay.
-  auto* const kept = static_cast<kept_execution*>(turn_.memory().get());
-  if (kept != nullptr && kept->entry_count == run_.entry_count) ++kept->entry_count;
-  const bool is_overdue = how.end == step_end::unknown;
-  steps_.close(closing, std::move(how));
-  if (run_.state == run_state::compensating) {
-    compensate_next();
-  } else if (run_.has_ended()) {
-    if (is_overdue) note_unresolved();
-    if (!run_.callers.empty()) turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
-    tell_callers();
-  }
-  history_.save();
+}  // namespace
+
+bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
+                      std::span<const std::byte> body, run_host* host) {
+  if (std::ranges::find(run_command_types, type) == run_command_types.end()) return false;
+  run_history history{turn};
+  run_steps steps{turn, history};
+  run_turn{run_part{turn, workflow, host, history, steps}}.on_command(type, body);
+  return true;
 }
 
-step_outcome run_turn::outcome_of_reply(const step_spec& spec) const {
-  const auto& reply = turn_.message();
-  const auto type = text_property(reply.properties(), property::type).value_or("");
-  const auto failed = [type](std::string why) {
-    const bool is_status =
-        type.starts_with("posthorn.") && type != requests::done_type && type != requests::result_type;
-    return step_outcome{.end = step_end::failed, .reason = std::move(why), .is_handled = !is_status};
-  };
-  if (type == requests::due_type) return outcome_at_deadline(spec);
-  if (type == error_reply_type) {
-    const auto given = requests::options::of(reply.properties());
-    return {.end = step_end::failed,
-            .reason = error_in(reply),
-            .is_refusal = given.is_refused || given.is_refused_repeat,
-            .is_repeat = given.is_refused_repeat,
-            .is_exception = quotes_exception(reply)};
-  }
-  if (turn_.context().kind.reads_only_json() && spec.kind != step_kind::compensate &&
-      type != requests::done_type) {
-    const auto body = reply.body();
-    if (body.size() > run_host::value_size_max ||
-        !is_valid_json({reinterpret_cast<const char*>(body.data()), body.size()}, json_nesting_max))
-      return failed(in_quotes(spec.name) + " sent a reply that is not JSON, or is too large for a worker");
-    return {step_end::done, std::make_shared<const value>(json_value_of(requests::result_type, body))};
-  }
-  if (spec.result_type == 0) return {};
-  if (type == requests::done_type)
-    return failed(in_quotes(spec.name) + " handled the request, but did not reply");
-  const auto schema = find_type(turn_.context().kind, spec.result_type).value();
-  if (!type.empty() && type != requests::result_type && type != type_text(spec.result_type) &&
-      type != struct_name(schema)) {
-    return failed(in_quotes(spec.name) + " replied with " + in_quotes(readable_type(type)) + ", not with " +
-                  struct_name(schema));
-  }
-  try {
-    value result{spec.result_type, flat_body(schema, reply.body(), turn_.format(), unknown_fields_of(reply))};
-    check_size(result);
-    return {step_end::done, std::make_shared<const value>(std::move(result))};
-  } catch (const unreadable_message& e) {
-    return failed(in_quotes(spec.name) + " sent an unreadable reply: " + e.what());
-  }
-}
-
-void run_turn::advance(run_code& code, unsigned events_max) {
-  std::optional<step_outcome> ending;
-  for (unsigned delivered = 0;; ++delivered) {
-    ending = code.ending();
-    if (code.continuation() && code.continuation()->type != workflow_.input_type)
-      code.stop("continue_as_new needs the workflow's own type of input");
-    take_attributes(code);
-    carry_out(code, code.take_new_entries());
-    if (ending || code.continuation() || events_max == 0) break;
-    auto event = next_event(code);
-    if (event.step == 0) break;
-    // The number of kept messages has a limit, but code may set one deadline in the past after the other.
-    if (delivered >= events_max && (host_ != nullptr || !event.message.content)) {
-      wake_later();
-      break;
-    }
-    if (!try_deliver(code, std::move(event))) return;
-  }
-  if (auto progress = code.take_progress()) run_.progress = std::move(progress);
-  if (!ending && !code.continuation()) return;
-  // A send must not get lost with the end of its run.
-  for (auto one = history_.unsent.first_after(0); one; one = history_.unsent.first_after(one->step)) {
-    if (!has_outcome(one->spec.kind) || one->spec.is_detached) return steps_.send_omitted();
-  }
-  const bool has_failed = ending && ending->end != step_end::done;
-  if (run_.is_cleaning_up()) return end_cleanup(has_failed ? "failed: " + ending->reason : "");
-  if (has_failed) return fail(ending->reason);
-  if (code.open_count() != 0) steps_.withdraw_all(history_.read());
-  if (ending) {
-    run_.result = ending->result;
-    return end(run_state::completed);
-  }
-  return_signals(code.unread_signals());
-  continue_as_new(code.continuation());
-}
-
-void run_turn::take_attributes(run_code& code) {
-  const auto changes = code.take_attributes();
-  if (changes.empty()) return;
-  auto changed = with_changes(run_.attributes, changes);
-  if (!changed) code.stop(changed.error().text);
-  run_.attributes = std::move(*changed);
-}
-
-void run_turn::return_signals(const std::set<std::uint32_t>& steps) {
-  if (steps.empty()) return;
-  const auto entries = history_.read();
-  const auto states = states_of(entries);
-  for (auto end = entries.rbegin(); end != entries.rend(); ++end) {
-    if (end->is_delivery() && end->outcome.result && steps.contains(end->step) &&
-        states.at(end->step - 1).start->spec.kind == step_kind::signal)
-      history_.signals.push_front(*end->outcome.result, {});
-  }
-}
-
-void run_turn::continue_as_new(value_ptr input) {
-  fail_unanswered("continued as new");
-  history_.keep_first_input();
-  ++run_.continuations;
-  begin_history(std::move(input), run_.key_state);
-  run_.release.clear();
-  turn_.remind_step(run_reminder, {}, steps_.correlation_of(0));
-}
-
-void run_turn::write_output(history_entry& start) {
-  const auto input = std::exchange(start.spec.input, nullptr);
-  const std::string_view json{reinterpret_cast<const char*>(input->body.data()), input->body.size()};
-  const auto& kind = turn_.context().kind;
-  if (const auto why = problem_of_write(kind.name, kind.outputs, start.spec.name, json); !why.empty())
-    stop_without_code(why);
-  outputs::write_final(turn_, start.spec.name, json, {start.step, run_.continuations});
-}
-
-void run_turn::carry_out(run_code& code, std::vector<history_entry> entries) {
-  std::set<std::uint32_t> ended;
-  for (const auto& entry : entries) {
-    if (entry.what == history_entry::event::ended && !entry.is_delivery()) ended.insert(entry.step);
-  }
-  const bool ends_run = code.has_ended() && !code.has_stopped();
-  for (auto& entry : entries) {
-    if (entry.what == history_entry::event::ended) {
-      steps_.end(std::move(entry));
-      continue;
-    }
-    if (entry.what == history_entry::event::noted) {
-      history_.append(entry);
-      continue;
-    }
-    if (entry.spec.kind == step_kind::write) write_output(entry);
-    const auto time_of_code = entry.at;
-    steps_.address(entry);
-    // The code has computed a deadline from this time, and a replay must compute the same.
-    if (is_resumable(entry.spec.kind) && is_in_cpp_worker()) entry.spec.started_at = entry.at = time_of_code;
-    history_.append(entry);
-    if (entry.spec.kind == step_kind::answer) send_answer(entry.spec);
-    if (auto* const open = code.find_open(entry.step)) {
-      open->receiver = entry.spec.receiver;
-      open->call_id = entry.spec.is_function() ? entry.spec.call_id : open->call_id;
-      open->due_on_clock = entry.spec.due_on_clock;
-      first_deadline_ = std::min(first_deadline_, clock_.deadline_of(*open));
-    }
-    // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
-    if (entry.spec.is_cancellable() && (ends_run || ended.contains(entry.step))) {
-      steps_.omit(std::move(entry));
-    } else {
-      steps_.send(entry);
-    }
-  }
+void take_run_value(raw_turn& turn, const workflow_definition& workflow, std::optional<step_kind> read_by,
+                    value given, run_host* host) {
+  run_history history{turn};
+  run_steps steps{turn, history};
+  run_turn{run_part{turn, workflow, host, history, steps}}.on_value(read_by, std::move(given));
 }
 
 }  // namespace posthorn::workflows

@@ -18,42 +18,12 @@ namespace posthorn::workflows {
 
 capnp::StructSchema run_schema() { return capnp::Schema::from<stored_workflow::Run>(); }
 
-bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
-                      std::span<const std::byte> body, run_host* host) {
-  static constexpr std::size_t reason_size_max = 1000;
-  const auto reason = [body] { return text_field(body, "reason").substr(0, reason_size_max); };
-  if (type == requests::step_reply_type) {
-    run_turn{turn, workflow, host}.on_reply();
-  } else if (type == requests::cancel_type) {
-    run_turn run{turn, workflow, host};
-    if (!run.release_joiner(text_field(body, "from"), text_field(body, "correlation")))
-      run.on_cancel(reason());
-  } else if (type == requests::terminate_type) {
-    run_turn{turn, workflow, host}.on_terminate(reason());
-  } else if (type == requests::skip_type) {
-    run_turn{turn, workflow, host}.on_skip(step_field(body));
-  } else if (type == requests::join_type) {
-    run_turn{turn, workflow, host}.on_join();
-  } else if (type == requests::start_type) {
-    run_turn{turn, workflow, host}.on_start_request(body);
-  } else if (type == requests::reset_type) {
-    run_turn{turn, workflow, host}.on_reset(step_field(body), text_field(body, "confirm"));
-  } else if (type == requests::retry_type) {
-    run_turn{turn, workflow, host}.on_retry();
-  } else {
-    return false;
-  }
-  return true;
-}
-
 void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_definition>& workflow) {
   using bytes = std::span<const std::byte>;
   const auto add = [&kind](std::string_view type, actor_kind::handler handle) {
     kind.handlers[std::string{type}] = std::move(handle);
   };
-  for (const auto type :
-       {requests::step_reply_type, requests::cancel_type, requests::terminate_type, requests::skip_type,
-        requests::retry_type, requests::join_type, requests::start_type, requests::reset_type})
+  for (const auto type : run_command_types)
     add(type, [workflow, type](raw_turn& turn, bytes body, body_format) {
       take_run_command(turn, *workflow, type, body);
     });
@@ -80,30 +50,13 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   kind.rules.delivery_limit = 100'000;
 }
 
-actor_kind::handler start_handler(std::shared_ptr<const workflow_definition> workflow,
-                                  capnp::StructSchema input) {
-  return [workflow = std::move(workflow), input](raw_turn& turn, std::span<const std::byte> body,
-                                                 body_format format) {
-    run_turn{turn, *workflow}.on_start(
-        {workflow->input_type, flat_body(input, body, format, unknown_fields_of(turn.message()))});
-  };
-}
-
-actor_kind::handler signal_handler(std::shared_ptr<const workflow_definition> workflow,
-                                   capnp::StructSchema signal) {
-  return [workflow = std::move(workflow), signal](raw_turn& turn, std::span<const std::byte> body,
-                                                  body_format format) {
-    run_turn{turn, *workflow}.on_signal(
-        {signal.getProto().getId(), flat_body(signal, body, format, unknown_fields_of(turn.message()))});
-  };
-}
-
-actor_kind::handler update_handler(std::shared_ptr<const workflow_definition> workflow,
-                                   capnp::StructSchema update) {
-  return [workflow = std::move(workflow), update](raw_turn& turn, std::span<const std::byte> body,
-                                                  body_format format) {
-    run_turn{turn, *workflow}.on_update(
-        {update.getProto().getId(), flat_body(update, body, format, unknown_fields_of(turn.message()))});
+actor_kind::handler value_handler(std::shared_ptr<const workflow_definition> workflow,
+                                  std::optional<step_kind> read_by, capnp::StructSchema schema) {
+  return [workflow = std::move(workflow), read_by, schema](raw_turn& turn, std::span<const std::byte> body,
+                                                           body_format format) {
+    take_run_value(turn, *workflow, read_by,
+                   {read_by ? schema.getProto().getId() : workflow->input_type,
+                    flat_body(schema, body, format, unknown_fields_of(turn.message()))});
   };
 }
 

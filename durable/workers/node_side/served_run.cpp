@@ -11,7 +11,7 @@
 #include "durable/workers/node_side/function_attempts.hpp"
 #include "durable/workers/node_side/run_items.hpp"
 #include "durable/workers/node_side/run_questions.hpp"
-#include "durable/workflows/workflow_handlers.hpp"
+#include "durable/workflows/run_turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -107,11 +107,7 @@ public:
         .reuse = channel_.kind().manifest.reuse};
     const auto& workflow = kind.reads_only_json() ? json_workflow : *kind.workflow;
     if (take_run_command(turn, workflow, type, message.body(), this)) return;
-    workflows::run_turn own{turn, workflow, this};
-    auto input = value_in_message(kind, message, type);
-    const auto reader = reader_of(kind, type);
-    if (!reader) return own.on_start(std::move(input));
-    reader == workflows::step_kind::update ? own.on_update(input) : own.on_signal(input);
+    take_run_value(turn, workflow, reader_of(kind, type), value_in_message(kind, message, type), this);
   }
 
   void on_taken(const delivery& message, const message_handler::answer& how) override {
@@ -223,7 +219,7 @@ private:
     generation_ = stopped_by;
     const auto listed =
         actor_.node.problems.find(std::array{problem_kind::workflow_stopped}, actor_.port.path);
-    workflows::run_turn::set_stop_reason(
+    workflows::set_stop_reason(
         turn, listed ? listed->reason : "the run " + in_quotes(actor_.name) + " has stopped");
   }
 
