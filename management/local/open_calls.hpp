@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/broker.hpp"
-#include "durable/client/reply_receipts.hpp"
+#include "durable/requests/reply_receipts.hpp"
 #include "management/views/actor_call.hpp"
 
 #include <cstdint>

@@ -6,7 +6,7 @@
 
 #include "broker/node_context.hpp"
 #include "durable/controls/core/builtin_feature.hpp"
-#include "durable/controls/core/request_port.hpp"
+#include "durable/requests/request_port.hpp"
 
 #include <mutex>
 

@@ -1,4 +1,4 @@
-#include "durable/controls/core/request_port.hpp"
+#include "durable/requests/request_port.hpp"
 
 #include "broker/interfaces/actor_directory.hpp"
 #include "durable/kinds/node_parts.hpp"

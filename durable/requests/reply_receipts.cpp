@@ -1,4 +1,4 @@
-#include "durable/client/reply_receipts.hpp"
+#include "durable/requests/reply_receipts.hpp"
 
 #include "broker/interfaces/requests.hpp"
 

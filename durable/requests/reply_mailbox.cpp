@@ -1,4 +1,4 @@
-#include "durable/client/reply_mailbox.hpp"
+#include "durable/requests/reply_mailbox.hpp"
 
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/queues/queue_port.hpp"
