@@ -15,6 +15,7 @@
 #include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
+#include "durable/requests/call_envelope.hpp"
 #include "durable/requests/reply_mailbox.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
@@ -50,29 +51,6 @@ std::future<result<T>> at_once(result<T> what) {
 // An activity ends the backlog that may have caused a memory alarm, so its calls pass that alarm.
 alarm_passage passage_of_thread() noexcept {
   return message_in_progress::exists() ? alarm_passage::memory : alarm_passage::none;
-}
-
-using property_bytes = boost::container::small_vector<char, 128>;
-
-// Writes the same bytes as `encode_properties`, without its strings: they took 1,000 instructions for each message.
-void encode_own_properties(const typed_message& m, std::string_view reply_to, std::string_view correlation,
-                           property_bytes& out) {
-  constexpr char persistent = 2;
-  unsigned flags = flag_of(property::delivery_mode);
-  const auto add = [&](property which, std::string_view text) {
-    expects(text.size() <= UINT8_MAX, "a property is a short string");
-    flags |= flag_of(which);
-    out.push_back(static_cast<char>(text.size()));
-    out.insert(out.end(), text.begin(), text.end());
-  };
-  out.resize(2);
-  add(property::content_type, m.format == body_format::json ? "application/json" : "application/x-capnp");
-  out.push_back(persistent);
-  if (!correlation.empty()) add(property::correlation_id, correlation);
-  if (!reply_to.empty()) add(property::reply_to, reply_to);
-  add(property::type, m.type);
-  out[0] = static_cast<char>(flags >> 8U);
-  out[1] = static_cast<char>(flags);
 }
 
 }  // namespace
@@ -140,10 +118,13 @@ struct client::state : std::enable_shared_from_this<client::state> {
       if (const auto known = kinds_of(node.context()).check_type(key, m.type); !known)
         return at_once<void>(known.error());
     }
-    property_bytes properties;
-    encode_own_properties(m, reply_to, correlation, properties);
-    auto message = make_envelope(
-        exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
+    auto message = make_call_envelope({.exchange = exchange,
+                                       .to = key,
+                                       .type = m.type,
+                                       .reply_to = reply_to,
+                                       .correlation = correlation,
+                                       .is_json = is_json},
+                                      m.body);
     if (!deadline) return submit(std::move(message), correlation);
     auto& context = node.context();
     constexpr std::chrono::milliseconds deadline_max = std::chrono::years{100};

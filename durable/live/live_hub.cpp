@@ -9,6 +9,8 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/live/change_notices.hpp"
 #include "durable/outputs/output_log.hpp"
+#include "durable/requests/call_envelope.hpp"
+#include "durable/requests/call_table.hpp"
 #include "durable/requests/request_port.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/turns/turn.hpp"
@@ -16,7 +18,6 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <unordered_map>
 
 namespace posthorn::live {
@@ -312,20 +313,17 @@ private:
     const auto& asked = group.asked;
     const bool is_watch = asked.what == poll::verb::watch;
     const auto correlation = std::string{requests::watch_prefix} + std::to_string(group.query);
-    basic_properties properties;
-    properties.content_type = "application/json";
-    properties.type = is_watch ? asked.name : std::string{requests::output_type};
-    properties.reply_to = port_->address();
-    properties.correlation_id = correlation;
-    std::string encoded;
-    encode_properties(properties, encoded);
     const auto body = is_watch ? asked.input
                                : json_text(boost::json::object{{"output", json_of_text(asked.name)},
                                                                {"after", json_of_text(asked.after)}});
     // A result that does not depend on the user is the same for any of them.
-    return make_envelope("", asked.actor, std::as_bytes(std::span{encoded}), /*persistent=*/false,
-                         std::as_bytes(std::span{body}), {},
-                         source_of_user(group.waiters.begin()->second.user));
+    return make_call_envelope({.to = asked.actor,
+                               .type = is_watch ? std::string_view{asked.name} : requests::output_type,
+                               .reply_to = port_->address(),
+                               .correlation = correlation,
+                               .user_text = group.waiters.begin()->second.user,
+                               .is_persistent = false},
+                              std::as_bytes(std::span{body}));
   }
 
   void send_query(poll_group& group, std::int64_t now) {
@@ -341,19 +339,18 @@ private:
   }
 
   void on_reply(const envelope_ptr& reply) {
-    const auto correlation = correlation_id_of(reply->properties()).value_or("");
-    const auto digits = correlation.substr(std::min(correlation.size(), requests::watch_prefix.size()));
-    std::uint64_t number = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), number);
+    const auto answer = requests::call::of(reply->properties());
+    const auto type = answer.type;
+    const auto number = call_id_in(
+        answer.correlation.substr(std::min(answer.correlation.size(), requests::watch_prefix.size())));
     const auto found = groups_of_queries_.find(number);
-    const auto type = text_property(reply->properties(), property::type).value_or("");
     // No worker has answered. The query is sent again.
     if (found == groups_of_queries_.end() || type == requests::unknown_type) return;
     auto& group = *found->second;
     end_query(group);
     group.is_stale = false;
     group.stale_at = no_time;
-    if (requests::options::of(reply->properties()).is_not_found) {
+    if (answer.is_not_found) {
       on_missing(group, *reply);
     } else {
       group.missing_at = no_time;

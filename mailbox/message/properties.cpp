@@ -160,7 +160,7 @@ void encode_property_views(const property_views& properties, std::string& out) {
   property_writer to{out};
   to.text_unless_empty(property::content_type, properties.content_type);
   to.table(property::headers, properties.headers);
-  to.number(property::delivery_mode, persistent);
+  if (properties.is_persistent) to.number(property::delivery_mode, persistent);
   to.number(property::priority, properties.priority);
   to.text_unless_empty(property::correlation_id, properties.correlation_id);
   to.text_unless_empty(property::reply_to, properties.reply_to);

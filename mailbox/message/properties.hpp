@@ -107,7 +107,7 @@ struct basic_properties {
 // Appends. Text of more than 255 octets is a bug of the caller.
 void encode_properties(const basic_properties& properties, std::string& out);
 
-// The properties of a persistent message from a turn. An empty view is left out.
+// The properties of a message from a turn, or of a call. An empty view is left out.
 struct property_views {
   std::string_view content_type{};
   const field_table* headers = nullptr;
@@ -115,6 +115,7 @@ struct property_views {
   std::string_view correlation_id{}, reply_to{}, expiration{}, message_id{};
   std::optional<std::string_view> type{};
   std::string_view app_id{};
+  bool is_persistent = true;
 };
 // Appends the same bytes as `encode_properties`, whose strings take 1,000 instructions for each message.
 void encode_property_views(const property_views& properties, std::string& out);

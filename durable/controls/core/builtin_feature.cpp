@@ -8,6 +8,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/requests/call_envelope.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -101,23 +102,15 @@ void reply_with_json(raw_turn& turn, const boost::json::object& value) {
 
 envelope_ptr envelope_of(const builtin_request& request, std::string_view reply_to,
                          std::string_view correlation) {
-  basic_properties properties;
-  properties.content_type = "application/json";
-  properties.delivery_mode = std::uint8_t{2};
-  properties.type = request.type;
-  if (request.is_urgent) properties.priority = requests::urgent_priority;
-  if (!reply_to.empty()) properties.reply_to = reply_to;
-  if (!correlation.empty()) properties.correlation_id = correlation;
+  call_fields call{.to = request.to, .type = request.type, .reply_to = reply_to, .correlation = correlation};
+  if (request.is_urgent) call.priority = requests::urgent_priority;
   if (!request.key.empty()) {
-    properties.headers.emplace().add(std::string{requests::key_header}, field_value::of_string(request.key));
+    call.headers.add(std::string{requests::key_header}, field_value::of_string(request.key));
   } else if (is_name_of_client(reply_to)) {
-    properties.headers.emplace().add(std::string{requests::reply_always_header}, field_value::of_bool(true));
+    call.headers.add(std::string{requests::reply_always_header}, field_value::of_bool(true));
   }
-  std::string encoded;
-  encode_properties(properties, encoded);
   const auto body = json_text(request.body);
-  return make_envelope("", request.to, std::as_bytes(std::span{encoded}), /*persistent=*/true,
-                       std::as_bytes(std::span{body}));
+  return make_call_envelope(call, std::as_bytes(std::span{body}));
 }
 
 void post_to_builtin(raw_turn& turn, const builtin_request& request, std::string_view correlation) {

@@ -10,6 +10,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/controls/core/stored_numbers.hpp"
+#include "durable/requests/call_envelope.hpp"
 #include "durable/state/known_senders.hpp"
 #include "durable/turns/recorded_replies.hpp"
 #include "mailbox/message/calling_user.hpp"
@@ -109,17 +110,6 @@ field_table headers_of_call(const fields& call, call_verb verb, std::string_view
   return headers;
 }
 
-envelope_ptr call_envelope(std::string_view exchange, std::string_view key,
-                           const basic_properties& properties, std::span<const std::byte> body,
-                           std::string_view user_text = {}) {
-  constexpr std::size_t usual_size = 320;
-  std::string encoded;
-  encoded.reserve(usual_size);
-  encode_properties(properties, encoded);
-  return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), /*persistent=*/true, body, {},
-                       source_of_user(user_text));
-}
-
 }  // namespace
 
 worker_info read_hello(const item& hello) {
@@ -171,21 +161,22 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   const fields given{call};
   const auto verb = verb_of_call(call);
   expects(verb <= call_verb::publish, "the other calls have no message");
-  basic_properties properties;
-  properties.content_type = call_content_type;
-  properties.delivery_mode = std::uint8_t{2};
-  if (const auto type = type_of_call(given, verb); !type.empty()) properties.type = type;
-  auto headers = headers_of_call(given, verb, from.account);
-  if (!headers.empty()) properties.headers = std::move(headers);
+  call_fields out;
+  if (const auto type = type_of_call(given, verb); !type.empty()) out.type = type;
+  out.headers = headers_of_call(given, verb, from.account);
   if (verb == call_verb::request) {
-    properties.reply_to = from.reply_to;
-    properties.correlation_id = from.correlation;
+    out.reply_to = from.reply_to;
+    out.correlation = from.correlation;
   }
   const auto body = given.json_body("body");
-  if (verb != call_verb::publish)
-    return call_envelope("", short_field(given, "to", 1), properties, body, from.user_text);
-  return call_envelope(short_field(given, "exchange", 0), short_field(given, "routingKey", 0), properties,
-                       body);
+  if (verb == call_verb::publish) {
+    out.exchange = short_field(given, "exchange", 0);
+    out.to = short_field(given, "routingKey", 0);
+  } else {
+    out.to = short_field(given, "to", 1);
+    out.user_text = from.user_text;
+  }
+  return make_call_envelope(out, body);
 }
 
 actor_selection selection_of_call(const item& call) {
@@ -218,10 +209,14 @@ control::control_call control_of_call(const item& call, control::caller by) {
 
 envelope_ptr poll_for_reply(const envelope& request) {
   constexpr std::string_view no_fields = "{}";
-  if (requests::options::of(request.properties()).key.empty()) return nullptr;
-  auto properties = decode_properties(request.properties()).value();
-  properties.type = requests::poll_type;
-  return call_envelope("", request.routing_key(), properties, std::as_bytes(std::span{no_fields}));
+  const auto call = requests::call::of(request.properties());
+  if (call.key.empty()) return nullptr;
+  return make_call_envelope({.to = request.routing_key(),
+                             .type = requests::poll_type,
+                             .reply_to = call.reply_to,
+                             .correlation = call.correlation,
+                             .headers = decode_table(headers_of(request.properties())).value()},
+                            std::as_bytes(std::span{no_fields}));
 }
 
 item reply_item(std::int64_t id) {
@@ -238,12 +233,13 @@ item reply_item(std::int64_t id, const envelope& reply) {
   if (body.size() > body_size_max)
     return reply_item(id, call_error::invalid,
                       "the reply exceeds " + std::to_string(body_size_max) + " bytes");
-  if (requests::options::of(reply.properties()).is_not_found) {
+  const auto decoded = requests::call::of(reply.properties());
+  if (decoded.is_not_found) {
     const auto why = parse_json({reinterpret_cast<const char*>(body.data()), body.size()}).value;
     if (why.is_string()) return reply_item(id, call_error::not_found, why.get_string());
   }
   auto out = reply_item(id);
-  const auto type = text_property(reply.properties(), property::type).value_or("");
+  const auto type = decoded.type;
   out.head.emplace("type", json_of_text(type));
   const bool is_rejection =
       type == error_reply_type && !body.empty() && body.back() == std::byte{requests::rejection_mark};
