@@ -59,7 +59,7 @@ connection_actor make_stand_in(caf::actor_system& system, watched by_queues,
                                std::function<void(news_message)> hear) {
   const auto made = by_queues == watched::yes ? system.spawn<caf::actor_companion, caf::hidden>()
                                               : system.spawn<unwatched_companion, caf::hidden>();
-  caf::logger::set_current_actor_system(nullptr);  // see durable/client/client.cpp
+  caf::logger::set_current_actor_system(nullptr);  // see durable/requests/request_port.cpp
   caf::actor_cast<caf::actor_companion*>(made)->on_enqueue(
       [tell = std::move(hear)](caf::mailbox_element_ptr element) {
         if (news_message heard; take_news(element->content(), heard)) tell(std::move(heard));

@@ -66,7 +66,7 @@ void ack_barrier::start(broker& node) {
   using counter = connection_actor::stateful_impl<barrier_replies>;
   count_as_own(typeid(counter));
   const connection_actor replies = node.context().system.spawn<counter, caf::hidden>(queues.size(), state_);
-  caf::logger::set_current_actor_system(nullptr);  // See durable/client/client.cpp.
+  caf::logger::set_current_actor_system(nullptr);  // See durable/requests/request_port.cpp.
   for (const auto& queue : queues) port_of(*queue).post(await_erased{replies});
 }
 

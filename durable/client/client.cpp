@@ -392,9 +392,10 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
   });
   // CAF keeps the system for the thread that spawns, and the system would wait for this thread to end.
   caf::logger::set_current_actor_system(nullptr);
-  open_reply_mailbox(context, s.name, [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
-    if (const auto alive = weak.lock()) alive->on_answer(m);
-  });
+  open_reply_mailbox(context, s.name, reply_thread::any,
+                     [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
+                       if (const auto alive = weak.lock()) alive->on_answer(m);
+                     });
 }
 
 client::~client() {

@@ -299,7 +299,8 @@ private:
     }
     if (!port_)
       port_ = std::make_unique<request_port>(
-          node_, jobs_->wrap([this](const envelope_ptr& reply) { on_reply(reply); }));
+          node_, random_id(node_), reply_thread::mailbox,
+          request_port::listener{jobs_->wrap([this](const envelope_ptr& reply) { on_reply(reply); })});
     group.is_outdated = false;
     group.query = ++last_query_;
     group.next_query_at = now + query_interval;

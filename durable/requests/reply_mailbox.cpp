@@ -8,7 +8,7 @@
 
 namespace posthorn {
 
-void open_reply_mailbox(node_context& node, const std::string& name,
+void open_reply_mailbox(node_context& node, const std::string& name, reply_thread where,
                         const std::function<void(const envelope_ptr&)>& take) {
   actor_mailbox_spec spec;
   spec.name = name;
@@ -17,9 +17,11 @@ void open_reply_mailbox(node_context& node, const std::string& name,
   spec.durable = false;
   auto port = add_actor(node, *node.durable->clients(), spec, {},
                         [take](queue_port&) { return std::make_unique<message_forwarder>(take); });
-  port->is_brief = true;
-  // On a test node, the arrival of a reply is a step whose order the seed chooses.
-  if (node.simulated == nullptr) port->reply_sink = std::make_unique<queue_port::sink>(take);
+  if (where == reply_thread::any) {
+    port->is_brief = true;
+    // On a test node, the arrival of a reply is a step whose order the seed chooses.
+    if (node.simulated == nullptr) port->reply_sink = std::make_unique<queue_port::sink>(take);
+  }
   add_client_mailbox(node, name, std::move(port));
 }
 

@@ -3,6 +3,7 @@
 
 #include "mailbox/message/envelope.hpp"
 
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -10,8 +11,13 @@ namespace posthorn {
 
 struct node_context;
 
-// `take` runs on any thread, such as the committer's, and on several at once. It must not block.
-void open_reply_mailbox(node_context& node, const std::string& name,
+enum class reply_thread : std::uint8_t {
+  any,      // such as the committer's, and several at once
+  mailbox,  // The actor of the mailbox takes one reply at a time.
+};
+
+// `take` must not block.
+void open_reply_mailbox(node_context& node, const std::string& name, reply_thread where,
                         const std::function<void(const envelope_ptr&)>& take);
 // Replies that are under way may still reach `take`.
 void close_reply_mailbox(node_context& node, const std::string& name);

@@ -45,7 +45,7 @@ connection_actor make_requester(node_context& node, requester_callbacks ears) {
   using requester = connection_actor::stateful_impl<asker_shell>;
   count_as_own(typeid(requester));
   auto out = node.system.spawn<requester, caf::hidden>(std::move(ears));
-  caf::logger::set_current_actor_system(nullptr);  // see durable/client/client.cpp
+  caf::logger::set_current_actor_system(nullptr);  // see durable/requests/request_port.cpp
   return out;
 }
 

@@ -91,7 +91,7 @@ void open_calls::open(broker& running) {
     if (!self->is_closed_) due.token == 0 ? self->on_tick() : self->ask_for_status(due.token);
     return false;
   }});
-  open_reply_mailbox(*node_, address_, [weak](const envelope_ptr& message) {
+  open_reply_mailbox(*node_, address_, reply_thread::any, [weak](const envelope_ptr& message) {
     if (const auto self = weak.lock()) self->on_reply(message);
   });
 }

@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/node_context.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -34,9 +35,11 @@ call_outcome outcome_of_reply(const envelope& reply, std::string_view type) {
 }  // namespace
 
 void open_requests::open_port() {
-  auto made = std::make_unique<request_port>(node_, [weak = weak_from_this()](const envelope_ptr& reply) {
+  const auto take = [weak = weak_from_this()](const envelope_ptr& reply) {
     if (const auto alive = weak.lock()) alive->on_reply(*reply);
-  });
+  };
+  auto made = std::make_unique<request_port>(node_, random_id(node_), reply_thread::mailbox,
+                                             request_port::listener{take});
   const std::lock_guard guard{mutex_};
   port_ = std::move(made);
   if (is_stopped_) port_->stop();
