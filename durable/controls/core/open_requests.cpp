@@ -7,7 +7,6 @@
 #include "broker/node_context.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "durable/wait_reasons.hpp"
-#include "mailbox/message/properties.hpp"
 
 #include <caf/action.hpp>
 
@@ -18,13 +17,13 @@ call_outcome failed_request(failure_kind kind, const std::string& why) {
   return {{}, call_failure{kind, why}};
 }
 
-call_outcome outcome_of_reply(const envelope& reply, std::string_view type) {
+call_outcome outcome_of_reply(const envelope& reply, const requests::call& decoded) {
+  const auto type = decoded.type;
   if (type == requests::conflict_type)
     return failed_request(failure_kind::invalid, "this key was used for another request: use a new key");
-  if (type == error_reply_type) {
-    const bool is_missing = requests::options::of(reply.properties()).is_not_found;
-    return failed_request(is_missing ? failure_kind::not_found : failure_kind::invalid, error_in(reply));
-  }
+  if (type == error_reply_type)
+    return failed_request(decoded.is_not_found ? failure_kind::not_found : failure_kind::invalid,
+                          error_in(reply));
   if (type != failure_type) return {object_in(reply.body())};
   const boost::json::value why = object_in(reply.body());
   return failed_request(
@@ -36,7 +35,7 @@ call_outcome outcome_of_reply(const envelope& reply, std::string_view type) {
 
 void open_requests::open_port() {
   const auto take = [weak = weak_from_this()](const envelope_ptr& reply) {
-    if (const auto alive = weak.lock()) alive->on_reply(*reply);
+    if (const auto alive = weak.lock()) alive->on_reply(reply);
   };
   auto made = std::make_unique<request_port>(node_, random_id(node_), reply_thread::mailbox,
                                              request_port::listener{take});
@@ -58,30 +57,29 @@ void open_requests::ask(const builtin_request& request, completion done, std::ch
     return done(failed_request(failure_kind::unavailable,
                                "too many control calls wait on this node: try again later"));
   }
-  const auto correlation = std::to_string(++last_request_);
-  const auto message = envelope_of(request, port_->address(), correlation);
+  const auto message = envelope_of(request, port_->address(), std::to_string(++last_request_));
   const auto now = node_.now();
-  open_.emplace(correlation, entry{message, std::move(done), now + within.count(), now + first_delay});
+  open_.start(last_request_, {message, std::move(done)},
+              {.deadline = now + within.count(), .delay_min = first_delay, .delay_max = delay_max}, now);
+  arm_timer();
   held.unlock();
   port_->send(message);
-  arm_timer();
 }
 
-void open_requests::on_reply(const envelope& reply) {
-  const auto type = text_property(reply.properties(), property::type).value_or("");
+void open_requests::on_reply(const envelope_ptr& reply) {
+  const auto decoded = requests::call::of(reply->properties());
+  if (decoded.type == requests::pending_type) return;
   std::unique_lock held{mutex_};
-  const auto found = open_.find(correlation_id_of(reply.properties()).value_or(""));
-  if (found == open_.end() || type == requests::pending_type) return;
-  const auto answered = open_.extract(found);
+  const auto step = open_.on_reply(call_id_in(decoded.correlation), reply, node_.now());
   held.unlock();
-  answered.mapped().done(outcome_of_reply(reply, type));
+  if (step) step.call->done(outcome_of_reply(*reply, decoded));
 }
 
 void open_requests::arm_timer() {
-  if (const std::lock_guard guard{mutex_}; open_.empty() || std::exchange(is_armed_, true)) return;
+  const auto delay = open_.take_timer(node_.now(), tick_interval);
+  if (!delay) return;
   auto& clock = node_.system.clock();
-  clock.schedule(clock.now() + std::chrono::milliseconds{tick_interval},
-                 caf::make_action([weak = weak_from_this()] {
+  clock.schedule(clock.now() + std::chrono::milliseconds{*delay}, caf::make_action([weak = weak_from_this()] {
                    if (const auto alive = weak.lock()) alive->on_timer();
                  }));
 }
@@ -92,18 +90,17 @@ void open_requests::on_timer() {
   std::vector<entry> late;
   std::unique_lock held{mutex_};
   if (is_stopped_) return;
-  is_armed_ = false;
+  open_.on_timer();
   const auto now = node_.now();
-  for (auto at = open_.begin(); at != open_.end();) {
-    const auto here = at++;
-    if (auto& one = here->second; one.deadline <= now) {
-      late.push_back(std::move(open_.extract(here).mapped()));
-    } else if (one.repeat_at <= now) {
-      one.delay = std::min(2 * one.delay, delay_max);
-      one.repeat_at = now + one.delay;
-      repeated.push_back(one.message);
+  while (const auto step = open_.next(now)) {
+    if (step.what == call_event::repeat) {
+      repeated.push_back(step.call->message);
+      open_.on_repeated(step.id, now);
+    } else {
+      late.push_back(std::move(*step.call));
     }
   }
+  arm_timer();
   held.unlock();
   for (const auto& message : repeated) port_->send(message);
   wait_reasons reasons{node_};
@@ -114,14 +111,13 @@ void open_requests::on_timer() {
         with_wait_reason(in_quotes(to) + " did not reply in time, and may still handle the request",
                          reasons.of(to))));
   }
-  arm_timer();
 }
 
 void open_requests::stop() {
   decltype(open_) dropped;  // is destroyed after the locks are released
   const std::lock_guard running{timer_mutex_};
   const std::lock_guard guard{mutex_};
-  dropped.swap(open_);
+  std::swap(dropped, open_);
   is_stopped_ = true;
   if (port_) port_->stop();
 }

@@ -6,6 +6,7 @@
 
 #include "broker/node_context.hpp"
 #include "durable/controls/core/builtin_feature.hpp"
+#include "durable/requests/call_table.hpp"
 #include "durable/requests/request_port.hpp"
 
 #include <mutex>
@@ -28,12 +29,11 @@ private:
   struct entry {
     envelope_ptr message;
     completion done;
-    std::int64_t deadline = 0, repeat_at = 0, delay = first_delay;
   };
 
   void open_port();
-  void on_reply(const envelope& reply);
-  void arm_timer();
+  void on_reply(const envelope_ptr& reply);
+  void arm_timer();  // The caller holds `mutex_`.
   void on_timer();
 
   node_context& node_;
@@ -42,10 +42,10 @@ private:
 
   std::mutex timer_mutex_;  // is held while the timer runs, so that `stop` waits for it
 
-  std::mutex mutex_;                                // guards what follows
-  std::map<std::string, entry, std::less<>> open_;  // by correlation id
+  std::mutex mutex_;  // guards what follows
+  call_table<entry> open_;
   std::uint64_t last_request_ = 0;
-  bool is_armed_ = false, is_stopped_ = false;
+  bool is_stopped_ = false;
 };
 
 }  // namespace posthorn::control
