@@ -16,7 +16,8 @@
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/requests/call_envelope.hpp"
-#include "durable/requests/reply_mailbox.hpp"
+#include "durable/requests/call_table.hpp"
+#include "durable/requests/request_port.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -24,11 +25,9 @@
 #include "persist/lmdb/fatal_signals.hpp"
 
 #include <boost/container/small_vector.hpp>
-#include <caf/actor_companion.hpp>
-#include <caf/logger.hpp>
+#include <caf/send.hpp>
 
 #include <algorithm>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <random>
@@ -56,8 +55,6 @@ alarm_passage passage_of_thread() noexcept {
 }  // namespace
 
 struct client::state : std::enable_shared_from_this<client::state> {
-  using clock_time = caf::actor_clock::time_point;
-
   explicit state(broker& b) : node{b} {}
 
   struct pending {
@@ -65,36 +62,27 @@ struct client::state : std::enable_shared_from_this<client::state> {
     std::size_t mailboxes = 1;  // that have not answered
     bool rejected = false;
     bool is_replicated = false;        // one of them is
-    std::string question{};            // that it asks, if it asks one
+    std::uint64_t question = 0;        // the id of its call, if it waits for a reply
     std::vector<node_number> homes{};  // of those mailboxes that live on other nodes
   };
   struct asked {
     std::promise<result<envelope_ptr>> answered;
-    std::optional<std::multimap<clock_time, std::string>::iterator> deadline;
     std::string to;
     std::chrono::milliseconds timeout{};
   };
 
   broker& node;
-  connection_id id{};
-  publisher_id by{};
-  std::string name;         // "clients/7"
-  connection_actor handle;  // hears what becomes of publishes and requests
+  std::unique_ptr<request_port> port;
 
   blocked_publishes blocked{node, [this](std::chrono::milliseconds delay) {
-                              caf::delayed_anon_send(handle, delay, reply{unblock_token, done{}});
+                              caf::delayed_anon_send(port->handle(), delay, reply{unblock_token, done{}});
                             }};
 
-  // Numbers go up in each mailbox, so they are assigned and posted under this lock. It is taken before `mutex`.
-  std::mutex order_mutex;
-
   std::mutex mutex;  // guards what follows; is never held during a post, which may call back at once
-  std::uint64_t last_number = 0, last_question = 0;
+  std::uint64_t last_question = 0;
   request_token last_token = unblock_token;
   std::unordered_map<std::uint64_t, pending> sending;  // by number
-  std::unordered_map<std::string, asked> asking;       // by correlation id
-  std::multimap<clock_time, std::string> deadlines;    // of what is asked
-  clock_time armed_for = clock_time::max();            // the deadline that a timer is set for
+  call_table<asked> asking;
   std::unordered_map<request_token, std::function<void(reply&)>> requests;
 
   std::future<result<void>> publish(std::string_view exchange, std::string_view key, const typed_message& m,
@@ -136,7 +124,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   std::future<result<void>> submit(envelope_ptr message, std::string_view correlation) {
     pending entry;
-    entry.question = correlation;
+    entry.question = call_id_in(correlation);
     auto out = entry.sent.get_future();
     if (const auto vhost = node.context().actors_vhost.lock();
         blocked.admit(*vhost) || overtakes_alarm(node, *vhost, *message, passage_of_thread())) [[likely]] {
@@ -158,7 +146,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
   }
 
   void finish(pending& entry, const result<void>& verdict) {
-    if (!verdict && !entry.question.empty()) answer(entry.question, verdict.error());
+    if (!verdict && entry.question != 0) fail(entry.question, verdict.error());
     entry.sent.set_value(verdict);
   }
 
@@ -202,16 +190,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
       entry.is_replicated = entry.is_replicated || to->is_replicated();
       if (to->remote_home && !to->is_replicated()) entry.homes.push_back(*to->remote_home);
     }
-    const std::lock_guard in_order{order_mutex};
-    std::unique_lock held{mutex};
-    const auto number = ++last_number;
-    sending.emplace(number, std::move(entry));
-    held.unlock();
-    for (const auto& to : targets) {
-      publish_batch batch{handle, id, {}};
-      batch.messages.push_back({message, by, number});
-      to->post(std::move(batch));
-    }
+    port->post({targets.data(), targets.size()}, message, [&](std::uint64_t number) {
+      const std::lock_guard guard{mutex};
+      sending.emplace(number, std::move(entry));
+    });
   }
 
   [[nodiscard]] error why_rejected(const pending& entry) const {
@@ -256,68 +238,56 @@ struct client::state : std::enable_shared_from_this<client::state> {
   template <class Send>
   std::future<result<envelope_ptr>> ask(std::string_view to, const Send& send_request,
                                         std::chrono::milliseconds timeout) {
-    std::string question;
-    std::future<result<envelope_ptr>> out;
-    const auto due = node.system().clock().now() + timeout;
-    {
-      const std::lock_guard guard{mutex};
-      question = std::to_string(++last_question);
-      auto& entry = asking[question];
-      entry.to = to;
-      entry.timeout = timeout;
-      out = entry.answered.get_future();
-    }
-    auto sent = send_request(question);
+    constexpr std::chrono::milliseconds timeout_max = std::chrono::years{100};
+    // The clock's milliseconds are rounded down.
+    const auto due = timer_now(node.context()) + std::min(timeout, timeout_max).count() + 1;
+    std::unique_lock held{mutex};
+    const auto question = ++last_question;
+    auto out = asking.start(question, {std::promise<result<envelope_ptr>>{}, std::string{to}, timeout}, {}, 0)
+                   .answered.get_future();
+    held.unlock();
+    auto sent = send_request(std::to_string(question));
     if (sent.wait_for(std::chrono::seconds{0}) == std::future_status::ready) {
-      if (auto done = sent.get(); !done) answer(question, done.error());
+      if (auto done = sent.get(); !done) fail(question, done.error());
     }
     // The deadline is set last, so that it cannot overtake a refusal.
-    const std::lock_guard guard{mutex};
-    if (const auto open = asking.find(question); open != asking.end()) {
-      open->second.deadline = deadlines.emplace(due, question);
-      arm();
-    }
+    held.lock();
+    asking.set_deadline(question, due);
+    arm();
     return out;
   }
 
-  // Under the lock. One timer for the earliest deadline, and none for each question: they would pile up.
+  // The caller holds the lock.
   void arm() {
-    if (deadlines.empty() || armed_for <= deadlines.begin()->first) return;
-    armed_for = deadlines.begin()->first;
-    const auto left = std::max(clock_time::duration::zero(), armed_for - node.system().clock().now());
-    const auto whole =
-        std::chrono::duration_cast<std::chrono::milliseconds>(left) + std::chrono::milliseconds{1};
-    caf::delayed_anon_send(handle, whole, reply{deadlines_token, done{}});
+    if (const auto delay = asking.take_timer(timer_now(node.context()), 1))
+      caf::delayed_anon_send(port->handle(), std::chrono::milliseconds{*delay},
+                             reply{deadlines_token, done{}});
   }
 
-  void answer(const std::string& question, result<envelope_ptr> what) {
+  void fail(std::uint64_t question, const error& why) {
     std::unique_lock held{mutex};
-    const auto open = asking.extract(question);
-    if (open.empty()) return;  // its deadline has passed
-    if (const auto& deadline = open.mapped().deadline) deadlines.erase(*deadline);
+    const auto step = asking.reject(question);
     held.unlock();
-    open.mapped().answered.set_value(std::move(what));
+    if (step) step.call->answered.set_value(why);
   }
 
   void on_answer(const envelope_ptr& message) {
-    if (const auto correlation = correlation_id_of(message->properties())) {
-      answer(std::string{*correlation}, message);
-    }
+    const auto question = call_id_in(correlation_id_of(message->properties()).value_or(""));
+    std::unique_lock held{mutex};
+    const auto step = asking.on_reply(question, message, 0);
+    held.unlock();
+    if (step) step.call->answered.set_value(message);
   }
 
   void on_deadline() {
     std::vector<asked> overdue;
     std::unique_lock held{mutex};
-    const auto now = node.system().clock().now();
-    if (now < armed_for) return;  // a later timer stands for what is left
-    armed_for = clock_time::max();
-    while (!deadlines.empty() && deadlines.begin()->first <= now) {
-      const auto found = asking.find(deadlines.begin()->second);
-      deadlines.erase(deadlines.begin());
-      overdue.push_back(std::move(asking.extract(found).mapped()));
-    }
+    asking.on_timer();
+    const auto now = timer_now(node.context());
+    while (const auto step = asking.next(now)) overdue.push_back(std::move(*step.call));
     arm();
     held.unlock();
+    if (overdue.empty()) return;
     wait_reasons reasons{node.context()};
     const auto alarm = node.alarms().reason();
     for (auto& late : overdue) {
@@ -350,10 +320,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   template <class Command>
   std::future<result<void>> change(Command command) {
-    if constexpr (requires { command.by; }) command.by = id;
+    if constexpr (requires { command.by; }) command.by = port->id();
     return request<void>([](reply&) { return result<void>{}; },
                          [&](request_token token) {
-                           topology_request asked_for{handle, token, std::move(command)};
+                           topology_request asked_for{port->handle(), token, std::move(command)};
                            node.context().actors_vhost.lock()->post(std::move(asked_for));
                          });
   }
@@ -376,35 +346,23 @@ struct client::state : std::enable_shared_from_this<client::state> {
 client::client(broker& node) : state_{std::make_shared<state>(node)} {
   auto& context = node.context();
   auto& s = *state_;
-  s.id = node_context::next_id<connection_id>(context.last_connection);
-  s.by = {s.id.value << 16 | 1};
-  // An answer to a question of an earlier run must not be taken for one to a question of this one.
   std::random_device entropy;
   const auto run = context.simulated != nullptr ? context.simulated->choose(UINT64_MAX)
                                                 : std::uint64_t{entropy()} << 32 | entropy();
-  s.name = "clients/" + std::to_string(s.id.value) + "-" + std::to_string(run);
-  // Confirms are handled on the thread that sends them. An actor would cost each a thread switch, and use only one core.
-  s.handle = caf::actor_cast<connection_actor>(node.system().spawn<caf::actor_companion, caf::hidden>());
-  caf::actor_cast<caf::actor_companion*>(s.handle)->on_enqueue([&s](caf::mailbox_element_ptr element) {
-    auto& content = element->content();
-    if (content.match_elements<settled>()) return s.on_settled(content.get_as<settled>(0));
-    if (content.match_elements<reply>()) s.on_reply(content.get_mutable_as<reply>(0));
-  });
-  // CAF keeps the system for the thread that spawns, and the system would wait for this thread to end.
-  caf::logger::set_current_actor_system(nullptr);
-  open_reply_mailbox(context, s.name, reply_thread::any,
-                     [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
-                       if (const auto alive = weak.lock()) alive->on_answer(m);
-                     });
+  const auto take = [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
+    if (const auto alive = weak.lock()) alive->on_answer(m);
+  };
+  s.port = std::make_unique<request_port>(
+      context, run, reply_thread::any,
+      request_port::listener{take, [&s](const settled& confirms) { s.on_settled(confirms); },
+                             [&s](reply& what) { s.on_reply(what); }});
 }
 
 client::~client() {
   auto& s = *state_;
   s.blocked.release_all();
-  auto* const companion = caf::actor_cast<caf::actor_companion*>(s.handle);
-  companion->on_exit();  // waits for the callbacks that are running
-  companion->cleanup(caf::exit_reason::user_shutdown, s.node.system().dummy_execution_unit());
-  close_reply_mailbox(s.node.context(), s.name);
+  s.port->stop();
+  close_reply_mailbox(s.node.context(), s.port->address());
 }
 
 std::future<result<void>> client::send_raw(std::string_view to, const typed_message& m) {
@@ -418,14 +376,16 @@ std::future<result<void>> client::publish_raw(std::string_view exchange, std::st
 
 std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typed_message& m,
                                                   std::chrono::milliseconds deadline) {
-  const auto send = [&](std::string_view id) { return state_->publish("", to, m, state_->name, id); };
+  const auto send = [&](std::string_view id) {
+    return state_->publish("", to, m, state_->port->address(), id);
+  };
   return state_->ask(to, send, deadline);
 }
 
 std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typed_message& m,
                                                   const ask_options& options) {
   const auto send = [&](std::string_view id) {
-    return state_->publish("", to, m, state_->name, id, options.deadline);
+    return state_->publish("", to, m, state_->port->address(), id, options.deadline);
   };
   return state_->ask(to, send, options.timeout);
 }
@@ -436,7 +396,9 @@ std::future<result<void>> client::publish_envelope(envelope_ptr message) {
 
 std::future<result<envelope_ptr>> client::ask_envelope(std::string_view to, const request_maker& make,
                                                        std::chrono::milliseconds deadline) {
-  const auto send = [&](std::string_view id) { return state_->submit(make(state_->name, id), id); };
+  const auto send = [&](std::string_view id) {
+    return state_->submit(make(state_->port->address(), id), id);
+  };
   return state_->ask(to, send, deadline);
 }
 
@@ -502,7 +464,7 @@ std::future<result<envelope_ptr>> client::take(std::string_view queue) {
   auto& s = *state_;
   auto& context = s.node.context();
   const auto where = context.actors_vhost.lock()->snapshot();
-  auto found = where->access_queue(queue, s.id);
+  auto found = where->access_queue(queue, s.port->id());
   if (const auto* no = std::get_if<refusal>(&found)) return at_once<envelope_ptr>(refused(no->text));
   auto& port = port_of(*std::get<queue_ptr>(found));
   return s.request<envelope_ptr>(
@@ -513,7 +475,7 @@ std::future<result<envelope_ptr>> client::take(std::string_view queue) {
       },
       [&](request_token token) {
         const auto holder = node_context::next_id<consumer_id>(context.last_consumer);
-        port.post(fetch_message{s.handle, s.id, token, holder, false});
+        port.post(fetch_message{s.port->handle(), s.port->id(), token, holder, false});
       });
 }
 

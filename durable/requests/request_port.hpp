@@ -8,12 +8,18 @@
 #include "broker/queues/queue_port.hpp"
 #include "durable/requests/reply_mailbox.hpp"
 
+#include <chrono>
 #include <functional>
 #include <mutex>
 #include <span>
 #include <string>
 
 namespace posthorn {
+
+// Returns the whole milliseconds of the clock by which the timers of actors end.
+[[nodiscard]] inline std::int64_t timer_now(const node_context& node) {
+  return std::chrono::floor<std::chrono::milliseconds>(node.system.clock().now().time_since_epoch()).count();
+}
 
 class request_port {
 public:
