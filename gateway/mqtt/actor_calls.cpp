@@ -1,6 +1,5 @@
 #include "gateway/mqtt/actor_calls.hpp"
 
-#include "base/backoff.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "durable/actor_registry.hpp"
 #include "gateway/core/requester.hpp"
@@ -10,7 +9,6 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace posthorn::mqtt {
 
@@ -26,7 +24,7 @@ void actor_calls::open_address() {
   };
   callbacks.on_deliver = [this, thread = mailbox_](deliver& some) {
     for (const auto& one : some.deliveries)
-      thread->post([this, message = one.message] { on_response(*message); });
+      thread->post([this, message = one.message] { on_response(message); });
   };
   id_ = node_context::next_id<connection_id>(hub_.node.last_connection);
   address_ = addresses_->add(make_requester(hub_.node, std::move(callbacks)),
@@ -45,67 +43,58 @@ void actor_calls::stop() {
 void actor_calls::call(std::string_view actor, const state_request& request, std::weak_ptr<void> owner,
                        handler then) {
   if (!address_) open_address();
-  auto& one = calls_[++last_call_];
-  one = {request_envelope(hub_.node, actor, request, {address_->address, std::to_string(last_call_)}),
-         std::move(owner), std::move(then)};
-  one.may_publish_will =
-      std::any_of(request.operations.begin(), request.operations.end(), [](const operation& step) {
+  wait_terms terms{.delay_min = 250,
+                   .delay_max = 8000,
+                   .calls_per_millisecond = 1,
+                   .is_confirm_reported = true,
+                   .repeats_if_rejected = true};
+  // A repeated request is answered at once, even if the first response still waits for its will.
+  if (std::any_of(request.operations.begin(), request.operations.end(), [](const operation& step) {
         return step.what <= operation::verb::clean_start || step.what == operation::verb::disconnect;
-      });
-  send(last_call_, one);
+      }))
+    terms.delay_after_confirm_min = std::chrono::milliseconds{peer_wait_max}.count();
+  const auto number = ++last_call_;
+  auto message = request_envelope(hub_.node, actor, request, {address_->address, std::to_string(number)});
+  send(number,
+       calls_.start(number, {std::move(message), std::move(owner), std::move(then)}, terms, hub_.node.now()));
   arm_timer();
 }
 
-void actor_calls::send(std::uint64_t number, open_call& one) {
+void actor_calls::send(std::uint64_t number, const open_call& one) {
   const auto port = hub_.kind.is_added() ? hub_.node.actors->find(one.message->routing_key()) : nullptr;
-  if (!port) return;
-  one.retry_at = INT64_MAX;
-  unsettled_.emplace(++last_publish_, number);
+  if (!port) return calls_.postpone(number, hub_.node.now() + 1);
+  calls_.on_sent(number, ++last_publish_);
   port->post(publish_batch{address_->at, id_, {{one.message, {id_.value << 16U}, last_publish_}}});
 }
 
 void actor_calls::on_settled(const settled& message) {
-  constexpr std::int64_t retry_delay_max = 8000;
+  const auto now = hub_.node.now();
   for (const auto& range : message.settlements) {
-    for (auto at = unsettled_.lower_bound(range.first); at != unsettled_.end() && at->first <= range.last;
-         at = unsettled_.erase(at)) {
-      const auto found = calls_.find(at->second);
-      if (found == calls_.end()) continue;
-      auto& one = found->second;
-      // A repeated request is answered at once, even if the first response still waits for its will.
-      if (one.may_publish_will && !range.rejected)
-        one.retry_delay = std::max(one.retry_delay, std::chrono::milliseconds{peer_wait_max}.count());
-      // With many open calls, a late response is more likely than a lost one.
-      one.retry_at = hub_.node.now() + one.retry_delay + std::ssize(calls_);
-      one.retry_delay = backoff_delay(one.retry_delay, 1, retry_delay_max);
-    }
+    for (auto number = range.first; number <= range.last; ++number)
+      (void)calls_.on_settled(number, range.rejected, now);
   }
 }
 
-void actor_calls::on_response(const envelope& message) {
-  address_->grant(message.footprint());
-  if (text_property(message.properties(), property::type) != response_type) return;
-  const auto correlation = correlation_id_of(message.properties()).value_or("");
+void actor_calls::on_response(const envelope_ptr& message) {
+  address_->grant(message->footprint());
+  if (text_property(message->properties(), property::type) != response_type) return;
+  const auto correlation = correlation_id_of(message->properties()).value_or("");
   if (is_internal_actor(correlation)) return hub_.clients.notify(std::string{correlation});
-  std::uint64_t number = 0;
-  std::from_chars(correlation.data(), correlation.data() + correlation.size(), number);
-  auto response = decode_record<state_response>(message.body());
-  const auto found = calls_.extract(number);
-  if (const auto alive = found ? found.mapped().owner.lock() : nullptr) found.mapped().then(response);
+  auto response = decode_record<state_response>(message->body());
+  const auto step = calls_.on_reply(call_id_in(correlation), message, hub_.node.now());
+  if (const auto alive = step ? step.call->owner.lock() : nullptr) step.call->then(response);
 }
 
 void actor_calls::arm_timer() {
-  if (calls_.empty() || std::exchange(is_armed_, true)) return;
+  if (calls_.size() == 0 || std::exchange(is_armed_, true)) return;
   timer_->expires_after(std::chrono::milliseconds{50});
   timer_->async_wait([this](const auto& cancelled) {
     if (cancelled) return;
     is_armed_ = false;
-    std::erase_if(calls_, [](const auto& one) { return one.second.owner.expired(); });
+    calls_.drop_if([](const open_call& one) { return one.owner.expired(); });
     arm_timer();
     const auto now = hub_.node.now();
-    for (auto& [number, one] : calls_) {
-      if (one.retry_at <= now) send(number, one);
-    }
+    while (const auto step = calls_.next(now)) send(step.id, *step.call);
   });
 }
 

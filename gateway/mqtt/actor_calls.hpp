@@ -6,12 +6,11 @@
 // Threads   its I/O thread.
 #pragma once
 
+#include "durable/requests/call_table.hpp"
 #include "gateway/core/server_context.hpp"
 #include "gateway/mqtt/session_state.hpp"
 
 #include <boost/asio/steady_timer.hpp>
-
-#include <map>
 
 namespace posthorn::mqtt {
 
@@ -35,15 +34,12 @@ private:
     envelope_ptr message;
     std::weak_ptr<void> owner;
     handler then;
-    std::int64_t retry_at = 0;  // in milliseconds; never while the request is on its way to the mailbox
-    std::int64_t retry_delay = 250;
-    bool may_publish_will = false;
   };
 
   void open_address();
-  void send(std::uint64_t number, open_call& one);
+  void send(std::uint64_t number, const open_call& one);
   void on_settled(const settled& message);
-  void on_response(const envelope& message);
+  void on_response(const envelope_ptr& message);
   void arm_timer();
 
   hub& hub_;
@@ -53,8 +49,7 @@ private:
   bool is_armed_ = false;
   connection_id id_{};
   gateway::reply_consumer_ptr address_;  // null until the first call
-  std::map<std::uint64_t, open_call> calls_;
-  std::map<std::uint64_t, std::uint64_t> unsettled_;  // from the number of a publish to that of its call
+  call_table<open_call> calls_;
   std::uint64_t last_call_ = 0, last_publish_ = 0;
 };
 
