@@ -13,7 +13,6 @@
 #include "gateway/worker/effect_rights.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace posthorn::worker_gateway {
 
@@ -206,13 +205,14 @@ void calling::start_request(std::int64_t id, const workers::item& call,
   }
   if (const auto no = publish(request.message)) return refuse(id, *no);
   const auto now = node_.now();
-  if (within != 0) request.deadline = now + within;
-  if (within != 0 && wants_reasons_)
-    request.explain_at = request.deadline - std::min(within / 2, explain_ahead);
-  if (node_.others != nullptr) request.poll_at = now + patience();
+  wait_terms terms;
+  if (within != 0) terms.deadline = now + within;
+  if (within != 0 && wants_reasons_) terms.explain_at = terms.deadline - std::min(within / 2, explain_ahead);
+  // Unanswered polls wait in the actor's mailbox, so their delay doubles without a limit.
+  if (node_.others != nullptr) terms.delay_min = first_poll_delay;
+  if (follows_leader(*request.message)) terms.delay_max = first_poll_delay;
   requests_size_ += request.message->footprint();
-  due_.emplace_hint(due_.end(), request.due(), number);
-  requests_.emplace_hint(requests_.end(), number, std::move(request));
+  requests_.start(number, std::move(request), terms, now);
   arm_timer();
 }
 
@@ -322,8 +322,8 @@ workers::item calling::rejection(std::int64_t id, std::uint64_t number, std::str
 
 void calling::on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected) {
   for (const auto number : rejected) {
-    if (const auto found = requests_.find(number); found != requests_.end())
-      finish(found, rejection(found->second.id, number, found->second.message->routing_key()));
+    if (const auto step = requests_.reject(number))
+      finish(*step.call, rejection(step.call->id, number, step.call->message->routing_key()));
   }
   for (; !sends_.empty() && sends_.front().number <= last; sends_.pop_front()) {
     const auto& [number, id, sent_at, receiver] = sends_.front();
@@ -334,65 +334,50 @@ void calling::on_settled(std::uint64_t last, std::span<const std::uint64_t> reje
 }
 
 void calling::on_reply(const envelope& message) {
-  const auto correlation = correlation_id_of(message.properties()).value_or("");
-  std::uint64_t number = 0;
-  std::from_chars(correlation.data(), correlation.data() + correlation.size(), number);
-  const auto found = requests_.find(number);
-  if (found == requests_.end()) return;
-  auto& request = found->second;
-  if (const auto type = type_property_of(message);
-      type != requests::pending_type && type != requests::unknown_type)
-    return finish(found, reply_item(request.id, message));
-  request.poll_delay = std::min(request.poll_delay, pending_poll_delay_max);
-  if (node_.others != nullptr) plan_poll(found, node_.now() + request.poll_delay);
+  const auto reply = requests::call::of(message.properties());
+  const auto number = call_id_in(reply.correlation);
+  if (reply.is_pending()) return requests_.on_pending(number, node_.now());
+  if (const auto step = requests_.on_reply(number, envelope_ptr{&message}, node_.now()))
+    finish(*step.call, reply_item(step.call->id, message));
 }
 
-void calling::finish(request_map::iterator request, const workers::item& last) {
+void calling::finish(const open_request& ended, const workers::item& last) {
   out_.send(last);
-  due_.erase({request->second.due(), request->first});
-  requests_size_ -= request->second.message->footprint();
-  requests_.erase(request);
+  requests_size_ -= ended.message->footprint();
 }
 
 // --- timeouts and lost replies ------------------------------------------------------------------------------------
 
-void calling::plan_poll(request_map::iterator request, std::int64_t at) {
-  due_.erase({request->second.due(), request->first});
-  request->second.poll_at = at;
-  due_.emplace(request->second.due(), request->first);
+// A wait for a run's result may last for days, and each repetition costs a turn. So it is repeated only once for each
+// leader.
+bool calling::follows_leader(const envelope& request) const {
+  return node_.others != nullptr && type_property_of(request) == requests::join_type;
 }
 
-// With many open requests, a late reply is more likely than a lost one.
-std::int64_t calling::patience() const { return first_poll_delay + std::ssize(requests_) / 4; }
-
-// Unanswered polls wait in the actor's mailbox, so their delay doubles without a limit. A wait for a run's result may
-// last for days, and each repetition costs a turn. So it is repeated only once for each leader.
-void calling::poll(request_map::iterator request, std::int64_t now) {
+void calling::poll(const request_step& due, std::int64_t now) {
   if (session_.traffic().is_full() || client_.is_congested())
-    return plan_poll(request, now + first_poll_delay);
-  auto& open = request->second;
-  const bool follows_leader =
-      node_.others != nullptr && type_property_of(*open.message) == requests::join_type;
-  const auto leader = follows_leader ? node_.actors->home_of_kind(open.message->routing_key()) : std::nullopt;
-  if (follows_leader && leader == open.repeated_to) return plan_poll(request, now + patience());
-  auto message = repetition_of(node_, session_.snapshot(), open.message);
-  if (!message) return plan_poll(request, never);
+    return requests_.postpone(due.id, now + first_poll_delay);
+  const auto& request = due.call->message;
+  const bool is_once = follows_leader(*request);
+  const auto leader = is_once ? node_.actors->home_of_kind(request->routing_key()) : std::nullopt;
+  if (is_once && !requests_.is_new_leader(due.id, leader)) return requests_.on_repeated(due.id, now, leader);
+  auto message = repetition_of(node_, session_.snapshot(), request);
+  if (!message) return;
   if (session_.is_blocked() &&
       (session_.alarm().empty() ||
        !passes_alarm(session_.alarm(), alarm_passage_of(node_, session_.snapshot(), *message))))
-    return plan_poll(request, now + first_poll_delay);
+    return requests_.postpone(due.id, now + first_poll_delay);
   const auto no = publish(std::move(message));
-  if (no && no->why != refusal::kind::resource_error)
-    return finish(request, reply_item(open.id, call_error_of(no->why), no->text));
-  if (!no) open.repeated_to = leader;
-  if (follows_leader) return plan_poll(request, now + patience());
-  plan_poll(request, node_.others == nullptr ? never : now + (open.poll_delay *= 2));
+  if (!no || no->why == refusal::kind::resource_error)
+    return requests_.on_repeated(due.id, now, no ? std::nullopt : leader);
+  if (const auto step = requests_.reject(due.id))
+    finish(*step.call, reply_item(step.call->id, call_error_of(no->why), no->text));
 }
 
 void calling::arm_timer() {
   const bool has_unexplained_send =
       wants_reasons_ && !sends_.empty() && sends_.back().number > explained_send_;
-  if ((!requests_.empty() || !deferred_.empty() || has_unexplained_send) &&
+  if ((requests_.size() != 0 || !deferred_.empty() || has_unexplained_send) &&
       !std::exchange(is_timer_armed_, true))
     client_.call_after(tick, [this] { on_tick(); });
 }
@@ -403,33 +388,22 @@ void calling::on_tick() {
   if (leaves_because_.empty()) (void)start_deferred();
   const auto now = node_.now();
   if (auto& replies = *channel_.replies;
-      replies.under_way < replies_size_max / 2 && replies.has_dropped.exchange(false)) {
-    for (auto request = requests_.begin(); request != requests_.end(); ++request) {
-      request->second.poll_delay = first_poll_delay;
-      request->second.repeated_to.reset();
-      plan_poll(request, now);
-    }
-  }
+      replies.under_way < replies_size_max / 2 && replies.has_dropped.exchange(false))
+    requests_.on_replies_lost(now);
   wait_reasons reasons{node_};
   if (wants_reasons_) explain_sends(reasons, now);
-  for (std::size_t count = 0; count < at_once_max && !due_.empty() && due_.begin()->first <= now; ++count) {
-    const auto request = requests_.find(due_.begin()->second);
-    expects(request != requests_.end(), "only an open request is due");
-    auto& open = request->second;
-    const auto to = open.message->routing_key();
-    if (open.deadline <= now) {
-      finish(request,
-             reply_item(
-                 open.id, call_error::timeout,
-                 with_wait_reason(in_quotes(to) + " did not reply in time, and may still handle the request",
-                                  reasons.of(to))));
-    } else if (open.explain_at <= now) {
-      due_.erase(due_.begin());
-      open.explain_at = never;
-      due_.emplace(open.due(), request->first);
-      explain(open.id, reasons.of(to));
+  for (std::size_t count = 0; count < at_once_max; ++count) {
+    const auto step = requests_.next(now);
+    if (!step) break;
+    const auto to = step.call->message->routing_key();
+    if (step.what == call_event::repeat) {
+      poll(step, now);
+    } else if (step.what == call_event::explain) {
+      explain(step.call->id, reasons.of(to));
     } else {
-      poll(request, now);
+      const auto why = in_quotes(to) + " did not reply in time, and may still handle the request";
+      finish(*step.call,
+             reply_item(step.call->id, call_error::timeout, with_wait_reason(why, reasons.of(to))));
     }
   }
   arm_timer();
@@ -467,8 +441,8 @@ void calling::on_outage(bool must_leave) {
                   (!sends_.empty() && now - sends_.front().sent_at >= stuck_after) ||
                   (search_count_ != 0 && now - searching_since_ >= stuck_after);
   const wait_reasons reasons{node_};
-  for (const auto& [number, request] : requests_) {
-    const auto to = request.message->routing_key();
+  for (const auto& [number, request] : requests_.all()) {
+    const auto to = request.call.message->routing_key();
     const auto* const queue = session_.snapshot().find_queue(to);
     // The consumer of a queue would get a repeated request twice.
     if (queue != nullptr && !(*queue)->of_actor && reasons.why_unreachable(to).empty()) return;

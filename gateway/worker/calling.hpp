@@ -11,15 +11,13 @@
 #pragma once
 
 #include "durable/client/call_admission.hpp"
+#include "durable/requests/call_table.hpp"
 #include "durable/workers/dispatcher/calls.hpp"
 #include "gateway/worker/actor_searches.hpp"
 #include "gateway/worker/item_output.hpp"
 
-#include <algorithm>
 #include <deque>
 #include <list>
-#include <map>
-#include <set>
 
 namespace posthorn {
 class wait_reasons;
@@ -53,7 +51,7 @@ private:
   // Beyond this size of deferred calls, the input is stalled.
   static constexpr std::size_t deferred_size_max = std::size_t{4} << 20, deferred_call_cost = 1024;
   // Times are milliseconds of the node's clock.
-  static constexpr std::int64_t never = INT64_MAX, first_poll_delay = 1000, pending_poll_delay_max = 30'000;
+  static constexpr std::int64_t first_poll_delay = 1000;
   // The client's own timer ends a call, so the reason for a wait is sent before the deadline. A send has none here.
   static constexpr std::int64_t explain_ahead = 1000, explain_send_after = 200;
   // An SDK reconnects without a pause if its connection has lasted 2 s.
@@ -63,10 +61,6 @@ private:
   struct open_request {
     std::int64_t id = 0;
     envelope_ptr message{};
-    std::int64_t deadline = never, poll_at = never, poll_delay = first_poll_delay, explain_at = never;
-    std::optional<node_number> repeated_to{};  // the leader that last got a wait for a run's result again
-
-    [[nodiscard]] std::int64_t due() const noexcept { return std::min({deadline, poll_at, explain_at}); }
   };
   struct open_send {
     std::uint64_t number = 0;
@@ -78,7 +72,7 @@ private:
     std::int64_t received_at = 0;  // a date
     std::size_t size = 0;
   };
-  using request_map = std::map<std::uint64_t, open_request>;
+  using request_step = call_table<open_request>::step;
 
   // These four return false if the input is stalled.
   [[nodiscard]] bool receive_message(const workers::item& call);
@@ -99,10 +93,9 @@ private:
   void refuse(std::int64_t id, const refusal& why);
   [[nodiscard]] workers::item rejection(std::int64_t id, std::uint64_t number, std::string_view receiver);
 
-  void finish(request_map::iterator request, const workers::item& last);
-  [[nodiscard]] std::int64_t patience() const;
-  void plan_poll(request_map::iterator request, std::int64_t at);
-  void poll(request_map::iterator request, std::int64_t now);
+  [[nodiscard]] bool follows_leader(const envelope& request) const;
+  void finish(const open_request& ended, const workers::item& last);
+  void poll(const request_step& due, std::int64_t now);
   void arm_timer();
   void on_tick();
   void explain(std::int64_t id, const std::string& reason);
@@ -119,8 +112,7 @@ private:
   const bool wants_reasons_, is_stranger_;
   const std::int64_t opened_at_;
 
-  request_map requests_;                                  // by their numbers
-  std::set<std::pair<std::int64_t, std::uint64_t>> due_;  // the time and number of each request
+  call_table<open_request> requests_;  // by their numbers
   std::deque<open_send> sends_;
   std::list<deferred_call> deferred_;
   std::string deferred_by_;  // This alarm blocks each of them.
