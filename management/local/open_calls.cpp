@@ -6,22 +6,18 @@
 #include "broker/publishing/publish_path.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/kinds/actor_command.hpp"
-#include "durable/requests/reply_mailbox.hpp"
+#include "durable/requests/call_envelope.hpp"
 #include "durable/turns/key_epochs.hpp"
 #include "gateway/core/requester.hpp"
 #include "management/local/node_publish_get.hpp"
 
-#include <caf/actor_companion.hpp>
+#include <boost/container/small_vector.hpp>
 #include <caf/send.hpp>
 
-#include <algorithm>
-#include <charconv>
 #include <utility>
 
 namespace posthorn {
 namespace {
-
-using call_end = http::actor_call::end;
 
 // Ticks are multiples of this many milliseconds, so that many calls share one.
 constexpr std::int64_t call_tick = 20;
@@ -55,45 +51,38 @@ std::string correlation_of_call(std::uint64_t id, bool is_polled) {
 }
 
 // With `received`, the poll is a receipt.
-envelope_ptr make_reply_poll(std::string_view actor, std::string_view key,
-                             std::optional<std::string_view> received, basic_properties properties) {
+envelope_ptr make_reply_poll(call_fields poll, std::string_view key,
+                             std::optional<std::string_view> received) {
   constexpr std::string_view body = "{}";
-  properties.type = requests::poll_type;
-  properties.content_type = "application/json";
-  auto& headers = properties.headers.emplace();
-  add_key_header(key, headers);
-  if (received) headers.add(std::string{requests::received_header}, field_value::of_string(*received));
-  if (!received) properties.delivery_mode = std::uint8_t{2};
-  std::string encoded;
-  encode_properties(properties, encoded);
-  return make_envelope("", actor, std::as_bytes(std::span{encoded}), /*persistent=*/!received,
-                       std::as_bytes(std::span{body}));
+  poll.type = requests::poll_type;
+  poll.is_persistent = !received;
+  add_key_header(key, poll.headers);
+  if (received) poll.headers.add(std::string{requests::received_header}, field_value::of_string(*received));
+  return make_call_envelope(poll, std::as_bytes(std::span{body}));
 }
 
 }  // namespace
 
 void open_calls::open(broker& running) {
   node_ = &running.context();
-  id_ = node_context::next_id<connection_id>(node_->last_connection);
-  // A reply to a call from before a restart must not be taken for one of these.
-  address_ = "clients/" + std::to_string(id_.value) + "-calls-" + std::to_string(random_id(*node_));
-  const auto weak = weak_from_this();
-  publisher_ = caf::actor_cast<connection_actor>(node_->system.spawn<caf::actor_companion, caf::hidden>());
-  caf::actor_cast<caf::actor_companion*>(publisher_)->on_enqueue([weak](caf::mailbox_element_ptr element) {
-    const auto& content = element->content();
-    if (const auto self = weak.lock(); self && content.match_elements<settled>())
-      self->on_settled(content.get_as<settled>(0));
+  const auto guarded = [weak = weak_from_this()](auto member) {
+    return [weak, member](const auto& message) {
+      const auto self = weak.lock();
+      if (!self) return;
+      const nested_shared_lock working{self->working_};
+      if (!self->is_closed_) std::invoke(member, *self, message);
+    };
+  };
+  const auto on_timer = guarded([](open_calls& self, const reply& due) {
+    due.token == 0 ? self.on_tick() : self.ask_for_status(due.token);
   });
-  timer_ = make_requester(*node_, {.on_reply = [weak](const reply& due) {
-    const auto self = weak.lock();
-    if (!self) return true;
-    const nested_shared_lock working{self->working_};
-    if (!self->is_closed_) due.token == 0 ? self->on_tick() : self->ask_for_status(due.token);
-    return false;
+  timer_ = make_requester(*node_, {.on_reply = [on_timer, weak = weak_from_this()](const reply& due) {
+    on_timer(due);
+    return weak.expired();
   }});
-  open_reply_mailbox(*node_, address_, reply_thread::any, [weak](const envelope_ptr& message) {
-    if (const auto self = weak.lock()) self->on_reply(message);
-  });
+  port_ = std::make_unique<request_port>(
+      *node_, random_id(*node_), reply_thread::any,
+      request_port::listener{guarded(&open_calls::on_reply), guarded(&open_calls::on_settled)});
 }
 
 void open_calls::close() {
@@ -102,14 +91,11 @@ void open_calls::close() {
     if (std::exchange(is_closed_, true) || node_ == nullptr) return;
   }
   calls_.clear();
-  send_receipts(never);
-  auto* const companion = caf::actor_cast<caf::actor_companion*>(publisher_);
-  companion->on_exit();
-  companion->cleanup(caf::exit_reason::user_shutdown, node_->system.dummy_execution_unit());
+  send_receipts(wait_terms::never);
+  port_->stop();
   caf::anon_send_exit(timer_, caf::exit_reason::user_shutdown);
-  publisher_ = nullptr;
   timer_ = nullptr;
-  close_reply_mailbox(*node_, address_);
+  close_reply_mailbox(*node_, port_->address());
 }
 
 void open_calls::start(broker& running, http::actor_call call, completion done) {
@@ -119,205 +105,157 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   auto& properties = call.message.properties;
   auto& headers = properties.headers ? *properties.headers : properties.headers.emplace();
   if (!call.key.empty()) add_key_header(call.key, headers);
-  const bool needs_receipt = call.is_key_generated && call.waits_for == call_end::reply;
+  const bool needs_receipt = call.is_key_generated && call.waits_for == call_goal::reply;
   const auto now = node_->now();
-  const auto deadline = call.waits_for == call_end::confirm ? never : now + call.within.count();
-  const bool polls = needs_receipt && node_->others != nullptr;
-  open_call entry{.done = std::move(done),
-                  .actor = call.message.routing_key,
-                  .key = std::move(call.key),
-                  .waits_for = call.waits_for,
-                  .needs_receipt = needs_receipt,
-                  .deadline = deadline};
+  const wait_terms terms{
+      .goal = call.waits_for,
+      .deadline = call.waits_for == call_goal::confirm ? wait_terms::never : now + call.within.count(),
+      .delay_min = needs_receipt && node_->others != nullptr ? first_reply_poll : 0,
+      .delay_max = reply_poll_delay_max,
+      .calls_per_millisecond = 2,
+      .is_confirm_reported = true,
+      .needs_receipt = needs_receipt};
+  open_call entry{std::move(done), call.message.routing_key, std::move(call.key), needs_receipt};
 
   // Any handler may learn the shared address, so the id is what keeps it from answering the calls of others.
-  auto id = random_id(*node_);
+  auto id = random_id_in_turn(*node_);
   std::unique_lock held{mutex_};
-  while (id == 0 || calls_.contains(id)) id = random_id(*node_);
-  auto received = needs_receipt ? receipts_.take(entry.actor) : std::string{};
-  // With many open calls, a late reply is more likely than a lost one.
-  entry.poll_delay = first_reply_poll + std::ssize(calls_) / 2;
-  set_due(id, entry, polls ? std::min(deadline, now + entry.poll_delay) : deadline);
-  calls_.emplace(id, std::move(entry));
+  while (id == 0 || calls_.find(id) != nullptr) id = random_id(*node_);
+  auto received = needs_receipt ? calls_.receipts().take(entry.actor) : std::string{};
+  calls_.start(id, std::move(entry), terms, now);
+  arm(now);
   held.unlock();
 
-  if (needs_receipt) headers.add(std::string{requests::waits_until_header}, field_value::of_long(deadline));
+  if (needs_receipt)
+    headers.add(std::string{requests::waits_until_header}, field_value::of_long(terms.deadline));
   if (!received.empty())
     headers.add(std::string{requests::received_header}, field_value::of_string(std::move(received)));
-  if (call.waits_for != call_end::confirm) {
-    properties.reply_to = address_;
+  if (call.waits_for != call_goal::confirm) {
+    properties.reply_to = port_->address();
     properties.correlation_id = correlation_of_call(id, needs_receipt);
   }
   call.message.is_admitted = true;
   route_publish(running, std::move(call.message), [self = shared_from_this(), id](routed_publish routed) {
-    const nested_shared_lock still_working{self->working_};
-    if (self->is_closed_) return;
-    if (routed.refused) return self->refuse(id, std::move(*routed.refused));
-    if (routed.queues.empty())
-      return self->refuse(id, {refusal::kind::not_found, "no actor can have this name"});
-    self->post(*receiving_port(*self->node_, *routed.queues.front()), std::move(routed.message), id);
+    self->send(id, std::move(routed));
   });
 }
 
-// `id` is 0 if no call waits for the confirm. The I/O thread wakes the actors of several calls together.
-void open_calls::post(queue_port& to, envelope_ptr message, call_id id) {
-  // A thread that is woken may preempt this one, which must hold no lock then.
+void open_calls::send(call_id id, routed_publish routed) {
+  const nested_shared_lock working{working_};
+  if (is_closed_) return;
+  if (routed.refused) return refuse(id, std::move(*routed.refused));
+  if (routed.queues.empty()) return refuse(id, {refusal::kind::not_found, "no actor can have this name"});
+  const auto to = receiving_port(*node_, *routed.queues.front());
+  // A thread that is woken may preempt this one, which must hold no lock then. The I/O thread wakes the actors of several
+  // calls together.
   std::optional<woken_together> at_the_end;
   if (!woken_together::is_active()) at_the_end.emplace();
-  publish_batch batch{publisher_, id_, {}};
-  const std::lock_guard in_order{order_mutex_};
-  batch.messages.push_back({std::move(message), {id_.value << 16U | 1U}, ++last_number_});
-  if (id != 0) {
+  port_->post({&to, 1}, routed.message, [this, id](std::uint64_t number) {
     const std::lock_guard guard{mutex_};
-    unconfirmed_.emplace(last_number_, id);
-  }
-  to.post(std::move(batch));
+    calls_.on_sent(id, number);
+  });
 }
 
-void open_calls::post_poll(envelope_ptr poll) {
-  if (!poll || node_->stopping) return;
-  if (const auto port = node_->actors->find(poll->routing_key())) post(*port, std::move(poll), 0);
+void open_calls::send_poll(const envelope_ptr& poll) {
+  std::optional<woken_together> at_the_end;
+  if (!woken_together::is_active()) at_the_end.emplace();
+  if (poll) port_->send(poll);
 }
 
 void open_calls::send_receipts(std::int64_t due_by) {
   std::unique_lock held{mutex_};
-  const auto due = receipts_.take_due(due_by);
+  const auto due = calls_.receipts().take_due(due_by);
   held.unlock();
   const woken_together at_the_end;
   for (const auto& [actor, keys] : due) {
     // A finished run sleeps at once. Waking each run again would cost more than its record, which goes with the run.
     const auto kind = node_->actors->find_kind(kind_in_name(actor));
     if (kind && kind->is_workflow && !node_->actors->find_awake(actor)) continue;
-    post_poll(make_reply_poll(actor, "receipt", keys, {}));
+    send_poll(make_reply_poll({.to = actor}, "receipt", keys));
   }
-}
-
-template <class Change>
-void open_calls::update(call_id id, const Change& change) {
-  std::unique_lock held{mutex_};
-  const auto found = calls_.find(id);
-  if (found == calls_.end()) return;
-  auto& call = found->second;
-  change(call);
-  const bool has_waited = call.reply || call.is_late || call.waits_for == call_end::confirm;
-  if (!has_waited) return;
-  set_due(id, call, never);
-  if (!call.is_confirmed && call.waits_for != call_end::reply) return;
-  const auto done = std::exchange(call.done, nullptr);
-  const outcome how{call.reply};
-  if (!call.needs_receipt || !call.reply) {
-    calls_.erase(found);
-  } else if (call.is_confirmed) {  // Until then, a proxy may repeat the request, so its key has to stay.
-    receipts_.add(std::move(call.actor), std::move(call.key), node_->now());
-    arm(receipts_.next_due().value_or(never));
-    calls_.erase(found);
-  }
-  held.unlock();
-  if (done) done(how);
 }
 
 void open_calls::refuse(call_id id, refusal why) {
   std::unique_lock held{mutex_};
-  const auto call = calls_.extract(id);
-  if (call.empty()) return;
-  set_due(id, call.mapped(), never);
+  const auto step = calls_.reject(id);
   held.unlock();
-  if (call.mapped().done) call.mapped().done(std::move(why));
+  if (step) step.call->done(std::move(why));
 }
 
 void open_calls::on_settled(const settled& confirms) {
-  const nested_shared_lock working{working_};
-  if (is_closed_) return;
-  const auto call_of = [this](std::uint64_t number) {
-    const std::lock_guard guard{mutex_};
-    const auto found = unconfirmed_.extract(number);
-    return found.empty() ? 0 : found.mapped();
-  };
+  boost::container::small_vector<call_table<open_call>::step, 4> steps;
+  const auto now = node_->now();
+  std::unique_lock held{mutex_};
   for (const auto& run : confirms.settlements) {
     for (auto number = run.first; number <= run.last; ++number) {
-      const auto id = call_of(number);
-      if (run.rejected) {
-        refuse(id, {refusal::kind::precondition_failed, "a queue is full and rejected the message"});
-        continue;
-      }
-      update(id, [this, id](open_call& call) {
-        call.is_confirmed = true;
-        if (call.waits_for == call_end::status && !call.reply) caf::anon_send(timer_, reply{id, done{}});
-      });
+      if (auto step = calls_.on_settled(number, run.rejected, now)) steps.push_back(std::move(step));
+    }
+  }
+  arm(now);
+  held.unlock();
+  for (const auto& step : steps) {
+    if (step.what == call_event::repeat) {  // This thread may be inside of a post.
+      caf::anon_send(timer_, reply{step.id, done{}});
+    } else if (step.what == call_event::rejected) {
+      step.call->done(
+          refusal{refusal::kind::precondition_failed, "a queue is full and rejected the message"});
+    } else {
+      step.call->done(step.reply);
     }
   }
 }
 
 void open_calls::on_reply(const envelope_ptr& message) {
-  const nested_shared_lock working{working_};
-  if (is_closed_) return;
-  auto digits = correlation_id_of(message->properties()).value_or("");
-  if (digits.starts_with(requests::polled_prefix)) {
-    const auto type = text_property(message->properties(), property::type);
-    if (type == requests::pending_type || type == requests::unknown_type) return;
-    digits.remove_prefix(requests::polled_prefix.size());
+  auto answer = requests::call::of(message->properties());
+  if (answer.correlation.starts_with(requests::polled_prefix)) {
+    if (answer.is_pending()) return;
+    answer.correlation.remove_prefix(requests::polled_prefix.size());
   }
-  call_id id = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), id);
-  update(id, [&message](open_call& call) {
-    if (!call.reply) call.reply = message;
-  });
+  const auto now = node_->now();
+  std::unique_lock held{mutex_};
+  const auto step = calls_.on_reply(call_id_in(answer.correlation), message, now);
+  arm(now);
+  held.unlock();
+  if (step) step.call->done(step.reply);
 }
 
 // The poll follows the message through the mailbox. So the first reply is the conflict if there is one, and it comes at
 // once even if the handler defers its own reply.
 void open_calls::ask_for_status(call_id id) {
-  envelope_ptr poll;
-  update(id, [&](const open_call& call) { poll = poll_for(id, call); });
-  post_poll(std::move(poll));
+  std::unique_lock held{mutex_};
+  const auto* const call = calls_.find(id);
+  const auto poll = call != nullptr ? poll_for(id, *call) : envelope_ptr{};
+  held.unlock();
+  send_poll(poll);
 }
 
 envelope_ptr open_calls::poll_for(call_id id, const open_call& call) const {
-  basic_properties properties;
-  properties.reply_to = address_;
-  properties.correlation_id = correlation_of_call(id, call.needs_receipt);
   // An empty receipt bypasses the mailbox.
   const auto received = call.needs_receipt ? std::optional<std::string_view>{""} : std::nullopt;
-  return make_reply_poll(call.actor, call.key, received, std::move(properties));
+  const auto correlation = correlation_of_call(id, call.needs_receipt);
+  return make_reply_poll({.to = call.actor, .reply_to = port_->address(), .correlation = correlation},
+                         call.key, received);
 }
 
 void open_calls::on_tick() {
   const auto now = node_->now();
   send_receipts(now);
   std::unique_lock held{mutex_};
-  while (!due_.empty() && due_.begin()->first <= now) {
-    const auto id = due_.begin()->second;
+  while (const auto step = calls_.next(now)) {
+    const bool repeats = step.what == call_event::repeat;
+    const auto poll = repeats ? poll_for(step.id, *step.call) : envelope_ptr{};
+    if (repeats) calls_.on_repeated(step.id, now);
     held.unlock();
-    envelope_ptr poll;
-    update(id, [&](open_call& call) {
-      call.is_late = call.deadline <= now;
-      if (call.is_late) return;
-      if (call.is_confirmed) poll = poll_for(id, call);
-      if (call.is_confirmed && call.poll_delay < reply_poll_delay_max) call.poll_delay *= 2;
-      set_due(id, call, std::min(call.deadline, now + call.poll_delay));
-    });
-    post_poll(std::move(poll));
+    repeats ? send_poll(poll) : std::exchange(step.call->done, nullptr)(step.reply);
     held.lock();
   }
-  expects(!ticks_.empty(), "each tick was set");
-  ticks_.erase(ticks_.begin());
-  arm(std::min(due_.empty() ? never : due_.begin()->first, receipts_.next_due().value_or(never)));
+  calls_.on_timer();
+  arm(node_->now());
 }
 
-void open_calls::set_due(call_id id, open_call& call, std::int64_t due) {
-  if (call.due != never) due_.erase({call.due, id});
-  call.due = due;
-  if (due != never) due_.emplace_hint(due_.end(), due, id);
-  arm(due);
-}
-
-void open_calls::arm(std::int64_t due) {
-  if (due == never) return;
-  const auto at = due - due % call_tick + call_tick;
-  if (!ticks_.empty() && *ticks_.begin() <= at) return;
-  ticks_.insert(at);
-  caf::delayed_anon_send(timer_, std::chrono::milliseconds{std::max<std::int64_t>(at - node_->now(), 1)},
-                         reply{0, done{}});
+void open_calls::arm(std::int64_t now) {
+  if (const auto delay = calls_.take_timer(now, call_tick))
+    caf::delayed_anon_send(timer_, std::chrono::milliseconds{*delay}, reply{0, done{}});
 }
 
 }  // namespace posthorn

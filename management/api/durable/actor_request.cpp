@@ -187,10 +187,9 @@ void actor_request::await_reply(std::chrono::milliseconds within, reply_taker ta
 void actor_request::start_call(const call_terms& terms,
                                std::function<void(const durable_view::call_result&)> done) && {
   auto key = terms.key.empty() ? "" : digest_of_key(terms.key);
-  actor_call out{std::move(order_), std::move(key), terms.is_key_generated, actor_call::end::reply,
-                 terms.within};
+  actor_call out{std::move(order_), std::move(key), terms.is_key_generated, call_goal::reply, terms.within};
   if (terms.within.count() == 0) {
-    out.waits_for = terms.is_key_generated ? actor_call::end::confirm : actor_call::end::status;
+    out.waits_for = terms.is_key_generated ? call_goal::confirm : call_goal::status;
     out.within = conflict_wait;
   }
   actors_->start_call(std::move(out), [who = std::move(who_), may = std::move(permissions_),
