@@ -104,7 +104,7 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   std::call_once(opened_, [&] { open(running); });
   auto& properties = call.message.properties;
   auto& headers = properties.headers ? *properties.headers : properties.headers.emplace();
-  if (!call.key.empty()) add_key_header(call.key, headers);
+  if (!call.key.empty() && call.message.is_admitted) add_key_header(call.key, headers);
   const bool needs_receipt = call.is_key_generated && call.waits_for == call_goal::reply;
   const auto now = node_->now();
   const wait_terms terms{
@@ -134,7 +134,6 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
     properties.reply_to = port_->address();
     properties.correlation_id = correlation_of_call(id, needs_receipt);
   }
-  call.message.is_admitted = true;
   route_publish(running, std::move(call.message), [self = shared_from_this(), id](routed_publish routed) {
     self->send(id, std::move(routed));
   });

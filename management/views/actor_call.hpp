@@ -1,4 +1,4 @@
-// A request to a durable actor from a user who may write to its name. It has a key, or is a query.
+// A request to a durable actor. It has a key, or is a query. Unless its message is admitted, that already has the key's header.
 #pragma once
 
 #include "durable/requests/wait_terms.hpp"

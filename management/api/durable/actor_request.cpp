@@ -8,7 +8,6 @@
 #include "durable/live/token_gate.hpp"
 #include "net/http/structured_string.hpp"
 
-#include <atomic>
 #include <memory>
 #include <utility>
 
@@ -95,7 +94,8 @@ void actor_request::set_header(std::string_view name, field_value value) {
 }
 
 void actor_request::set_key(const std::string& key) {
-  set_header(requests::key_header, field_value::of_string(digest_of_key(key)));
+  key_ = digest_of_key(key);
+  set_header(requests::key_header, field_value::of_string(key_));
 }
 
 // Version 0.4 has recorded a quoted key with its quotes, and such a record remains valid.
@@ -124,37 +124,14 @@ void actor_request::send(response accepted, const responder& answer) const {
   });
 }
 
-// A poll follows the message to the same reply address. The actor handles them in order, so the first reply is
-// the conflict if there is one, and it comes at once even if the handler defers its own reply.
 void actor_request::send_with_used_key(response accepted, const responder& answer) const {
-  struct progress {
-    std::atomic<int> left{2};  // the confirm, and the first reply or its timeout
-    std::atomic<bool> is_conflict{false};
-  };
-  const auto now = std::make_shared<progress>();
-  const auto one_less = [now, accepted, answer] {
-    if (--now->left == 0) answer(now->is_conflict ? key_conflict() : accepted);
-  };
-  const auto address = actors_->await_answer(
-      order_.routing_key, conflict_wait, [now, one_less](const std::optional<typed_json>& reply) {
-        now->is_conflict = reply && reply->type == requests::conflict_type;
-        one_less();
+  actors_->start_call(
+      {.message = order_, .key = key_, .waits_for = call_goal::status, .within = conflict_wait},
+      [refuse = refuse_, accepted = std::move(accepted), answer](const durable_view::call_result& how) {
+        if (const auto* const no = std::get_if<refusal>(&how)) return answer(refuse(*no));
+        const auto& reply = std::get<std::optional<typed_json>>(how);
+        answer(reply && reply->type == requests::conflict_type ? key_conflict() : accepted);
       });
-  if (!address) return answer(error_response(address.error()));
-  auto message = *this;
-  message.order_.properties.reply_to = *address;
-  auto poll = message;
-  poll.order_.properties.type = requests::poll_type;
-  poll.order_.body = "{}";
-  message.publish([now, one_less, poll, answer](std::optional<response> no) {
-    if (no) {
-      poll.actors_->give_up(*poll.order_.properties.reply_to);
-      return answer(std::move(*no));
-    }
-    // If the mailbox rejects the poll, the wait ends with the reply to the message or with its timeout.
-    if (now->left == 2) poll.publish([](const std::optional<response>&) {});
-    one_less();
-  });
 }
 
 void actor_request::ask(std::chrono::milliseconds within, reply_taker take, const responder& answer) const {
@@ -187,6 +164,7 @@ void actor_request::await_reply(std::chrono::milliseconds within, reply_taker ta
 void actor_request::start_call(const call_terms& terms,
                                std::function<void(const durable_view::call_result&)> done) && {
   auto key = terms.key.empty() ? "" : digest_of_key(terms.key);
+  order_.is_admitted = true;
   actor_call out{std::move(order_), std::move(key), terms.is_key_generated, call_goal::reply, terms.within};
   if (terms.within.count() == 0) {
     out.waits_for = terms.is_key_generated ? call_goal::confirm : call_goal::status;

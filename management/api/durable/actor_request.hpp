@@ -77,6 +77,7 @@ private:
   response (*refuse_)(const refusal&);
   publish_order order_;
   std::string account_;
+  std::string key_;                  // the digest that `set_key` has made
   std::shared_ptr<const user> who_;  // null for the holder of a call token
   vhost_permissions_ptr permissions_;
 };
