@@ -1,16 +1,16 @@
 // Waits for the replies of durable actors to requests of the management API. Each request has its own client
-// mailbox, which is removed when the reply arrives or the deadline passes.
+// mailbox, because a handler may reply to a request without a key by its address alone.
 //
 // Ownership   shared; mailboxes and deadlines refer to it weakly.
 // Threads     any.
 #pragma once
 
 #include "broker/node_context.hpp"
+#include "durable/requests/call_table.hpp"
 
 #include <chrono>
 #include <cstddef>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -32,17 +32,19 @@ public:
 
 private:
   struct question {
-    node_context* node = nullptr;
-    connection_actor deadline;
+    std::string address;
     taker take;
   };
-  using questions = std::map<std::string, question>;
 
-  void on_answer(const std::string& name, const envelope_ptr& message);
-  void remove(questions::iterator which);
+  void on_answer(std::uint64_t id, const envelope_ptr& message);
+  void on_timer();
+  // The caller of these holds `mutex_`.
+  void finish(const call_table<question>::step& ended);
+  void arm();
 
   std::mutex mutex_;  // guards what follows
-  questions open_;
+  node_context* node_ = nullptr;
+  call_table<question> open_;
   bool is_closed_ = false;
 };
 
