@@ -42,7 +42,7 @@ case ${1:-} in
   python)
     list '*.py'
     # The stage `sdk` lints these with ruff.
-    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -vE '^(sdk/python|examples/storefront|tests/languages)/|^examples/demo/worker|^tests/attempt_service/payments')
+    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -vE '^(sdk/python|examples/storefront|tests/languages|tests/mistaken_service)/|^examples/demo/worker|^tests/attempt_service/payments')
     lint_python "${files[@]}"
     ;;
   types)

@@ -5,7 +5,7 @@ readonly python_cache=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn
 readonly current_python=$python_cache/python/bin
 # These use the SDK, so its tools check them.
 readonly python_programs=(../../examples/demo/worker.py ../../examples/reports ../../examples/storefront ../../tests/languages
-  ../../tests/attempt_service/payments.py)
+  ../../tests/attempt_service/payments.py ../../tests/mistaken_service)
 
 in_python_sdk() { (cd sdk/python && "$@"); }
 run_ruff() { in_python_sdk "$current_python/ruff" "$@" --quiet --no-cache --config pyproject.toml; }

@@ -102,6 +102,10 @@ def python_worker(t: Any, node: Any, released: Path, sdk: Path) -> script:
 def typescript_worker(t: Any, node: Any, released: Path, sdk: Path) -> script:
     worker = script(t, node, TYPESCRIPT_WORKER, start=False)
     shutil.copy(released / "build/scenario-kinds.js", worker.folder)
+    return with_sdk(worker, sdk)
+
+
+def with_sdk(worker: script, sdk: Path) -> script:
     (worker.folder / "node_modules/posthorn").unlink()
     (worker.folder / "node_modules/posthorn").symlink_to(sdk)
     return worker
