@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Self, Unpack, cast
 
 from ._check.checked_program import CHECK_VARIABLE, check_instead_of_serving
-from ._code_check import refusals_of
+from ._code_check import texts_of_refusals
 from ._hooks import workflow_hooks
 from ._wire.settings import ConnectionOptions
 from ._wire.socket_transport import SocketTransport
@@ -65,7 +65,7 @@ class Worker:
         """Returns when a node has accepted the service.
 
         Raises:
-            TypeError: The code of a workflow is certainly wrong.
+            TypeError: The code of a kind is certainly wrong.
             RefusedError: The node did not accept the login or the service.
             UnavailableError: No node answered within `connect_timeout`.
         """
@@ -73,8 +73,8 @@ class Worker:
             service = self._dispatcher.service
             workflow_hooks.set(self._dispatcher.settings.hooks)
             await check_instead_of_serving(service.name, service.kinds.values(), self._connection)
-        if refusals := refusals_of(self._dispatcher.service.kinds.values()):
-            raise TypeError("\n".join(text for texts in refusals.values() for text in texts))
+        if refusals := texts_of_refusals(self._dispatcher.service.kinds.values()):
+            raise TypeError("\n".join(refusals))
         try:
             await self._dispatcher.start()
         except asyncio.CancelledError:
@@ -114,7 +114,7 @@ def serve(service: str, kinds: Iterable[object], **options: Unpack[ServeOptions]
         **options: See `ConnectionOptions` and `WorkerOptions`.
 
     Raises:
-        TypeError: The code of a workflow is certainly wrong.
+        TypeError: The code of a kind is certainly wrong.
         RefusedError: The node did not accept the login or the service.
         UnavailableError: No node answered within `connect_timeout`.
 

@@ -124,6 +124,18 @@ async def flow_forgets_await(context):
     part(w)  # ! `part()`
 
 
+def outer_step():
+    asyncio.sleep(1)  # ! `asyncio.sleep()`
+
+
+async def flow_has_steps_that_forget_await(w):
+    async def inner_step():
+        asyncio.sleep(1)  # ! `asyncio.sleep()`
+
+    await w.step(inner_step)
+    await w.step(outer_step)
+
+
 async def flow_tests_a_wait(w):
     if w.signal(go, timeout=1):  # ! as a truth value
         pass

@@ -1,6 +1,7 @@
 """The rules of the code check, its sources, and what follows from a refusal."""
 
 import ast
+import asyncio
 import importlib
 import io
 import py_compile
@@ -15,7 +16,7 @@ from types import FunctionType
 import pytest
 
 import posthorn
-from posthorn._code_check import mistakes_in, refusals_of
+from posthorn._code_check import mistakes_in, texts_of_refusals
 from posthorn._code_check.flow import Flow
 from real_node import PYTHONPATH
 
@@ -52,7 +53,7 @@ def load(tmp_path, monkeypatch):
 
 def refusals_in(module):
     flows = [posthorn.workflow(name)(code) for name, code in vars(module).items() if name.startswith("flow_")]
-    return [text for texts in refusals_of(flows).values() for text in texts]
+    return texts_of_refusals(flows)
 
 
 @pytest.mark.parametrize("place", ["file", "archive"])
@@ -96,7 +97,7 @@ def test_a_source_that_has_changed_since_the_import_raises_no_alarm(load, later,
     module = load(PROGRAM.replace("w.sleep", "await w.sleep"))
     Path(module.__file__).write_text(later, "utf-8")
     for _ in range(2):
-        assert refusals_of([module.trial]) == {}
+        assert texts_of_refusals([module.trial]) == []
     [line] = caplog.messages
     assert line.startswith("the workflow 'trial' was not checked")
 
@@ -149,12 +150,44 @@ def test_a_test_node_stops_the_runs_of_a_refused_workflow_until_a_correction(loa
     assert [run.result() for run in (earlier, later)] == ["ended"] * 2
 
 
+def test_a_handler_or_an_activity_that_drops_a_coroutine_is_refused(posthorn_node, caplog):
+    @posthorn.actor("cart")
+    class Cart:
+        async def add(self) -> None:
+            self._notify()
+
+        async def _notify(self) -> None:
+            await asyncio.sleep(0)
+
+    @posthorn.actor("stock")
+    class Stock:
+        async def add(self) -> int:
+            await self._notify()
+            self._count()
+            return 1
+
+        async def _notify(self) -> None: ...
+        def _count(self) -> None: ...
+
+    @posthorn.activity("mail")
+    def mail() -> None:
+        asyncio.sleep(0)
+
+    node = posthorn_node([Cart, Stock, mail])
+    node.send(Cart.add, "a")
+    assert node.call(Stock.add, "a") == 1
+    node.advance(1)
+    assert "cart/a failed: the actor 'cart' is refused: it drops the result of `self._notify()`" in caplog.text
+    assert "the activity 'mail' is refused: it drops the result of `asyncio.sleep()`" in caplog.text
+
+
 def test_the_deploy_check_lists_a_refusal_and_fails(load, tmp_path):
     report = posthorn.check_runs([load(PROGRAM).trial], io.StringIO())
     assert not report.passed and report.refused[0].startswith(REFUSAL)
     (tmp_path / "empty.jsonl").touch()
-    done = run_python(tmp_path, "-m", "posthorn", "check", "checked.py", "--runs", "empty.jsonl")
-    assert done.returncode == 1 and f"refused: {REFUSAL}" in done.stdout
+    for option in ("--runs", "--states"):
+        done = run_python(tmp_path, "-m", "posthorn", "check", "checked.py", option, "empty.jsonl")
+        assert done.returncode == 1 and done.stdout.count(f"refused: {REFUSAL}") == 1
 
 
 def functions_in(module):

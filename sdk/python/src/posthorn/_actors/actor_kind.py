@@ -43,6 +43,7 @@ class CheckedState(NamedTuple):
 class ActorKind(Kind):
     def __init__(self, name: str, cls: Any, state: StateFormat, options: Item, *, is_remote: bool = False) -> None:
         super().__init__(name, cls.__module__, is_remote=is_remote)
+        self.cls = cls
         self.state = state
         self.maps: dict[str, Map[Any]] = {}
         self.messages: dict[str, Method] = {}

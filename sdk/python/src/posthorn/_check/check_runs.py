@@ -7,7 +7,7 @@ from typing import TextIO, TypeAlias
 
 from .._arguments import check_strict
 from .._client.client import Client
-from .._code_check import refusals_of
+from .._code_check import texts_of_refusals
 from .._kind import kind_of
 from .._workflows.workflow import Workflow
 from .exported_runs import ExportedRun, read_export
@@ -55,11 +55,9 @@ def _runs_of(source: RunSource, workflows: Iterable[str]) -> Iterator[ExportedRu
 
 class _Checker:
     def __init__(self, kinds: Iterable[object]) -> None:
-        self.workflows = {
-            one.name: one for one in map(kind_of, kinds) if isinstance(one, Workflow) and not one.is_remote
-        }
-        self.report = DeployReport()
-        self.report.refused = [text for texts in refusals_of(self.workflows.values()).values() for text in texts]
+        served = [one for one in map(kind_of, kinds) if not one.is_remote]
+        self.workflows = {one.name: one for one in served if isinstance(one, Workflow)}
+        self.report = DeployReport(refused=texts_of_refusals(served))
         self.versions: Counter[tuple[str, str, int]] = Counter()
 
     def add(self, run: ExportedRun | Finding) -> None:

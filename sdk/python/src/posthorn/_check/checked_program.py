@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._client.client import Client
+from .._code_check import texts_of_refusals
 from .._kind import kind_of
 from .._wire.settings import ConnectionOptions
 from .._workflows.workflow import Workflow
@@ -15,7 +16,7 @@ from ..errors import PosthornError
 from .actors_report import ActorsReport
 from .check_actors import actors_among, check_actors
 from .check_runs import check_runs
-from .report import DeployReport
+from .report import DeployReport, one_line
 
 CHECK_VARIABLE = "POSTHORN_CHECK"
 """This variable contains a JSON object with the `url` to check, or the `file` of runs and that of `states`."""
@@ -47,8 +48,11 @@ async def check_instead_of_serving(service: str, kinds: Iterable[object], connec
 
     async def check() -> bool:
         outcome = await asyncio.to_thread(_check, list(kinds), connection)
-        print(f"service {service}", *(report for report in outcome if report is not None), sep="\n", flush=True)
-        return outcome.passed
+        # The report on runs has these lines, too.
+        refused = texts_of_refusals(map(kind_of, kinds)) if outcome.runs is None else []
+        lines = [*(one_line(f"refused: {text}") for text in refused), *(one for one in outcome if one is not None)]
+        print(f"service {service}", *lines, sep="\n", flush=True)
+        return outcome.passed and not refused
 
     _checks.append(asyncio.create_task(check()))
     passes = [await one for one in _checks]

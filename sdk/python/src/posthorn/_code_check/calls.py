@@ -1,15 +1,15 @@
-"""The rules for calls: a wait without `await`, and randomness or the clock in a workflow's own code."""
+"""The rules for calls: a missing `await`, and randomness or the clock in a workflow's own code."""
 
 import ast
 import random
 import secrets  # noqa: F401  A workflow may import it only inside its function.
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import date
 from types import BuiltinFunctionType, ClassMethodDescriptorType, FunctionType, MethodType, ModuleType
 
 from .flow import Flow
 from .scopes import Place, Scope
-from .values import Context, Known, Method, Value, arguments_of, is_async, parameters_of
+from .values import Context, Known, Method, Value, Values, arguments_of, function_in, is_async, parameters_of
 
 WAITS = ("sleep", "sleep_until", "signal", "update", "condition", "any")
 STEPS = ("step", "call", "activity", "child")
@@ -33,18 +33,28 @@ _DEFAULT_TIMES = {
 }
 
 
-def mistakes_in_calls(flow: Flow) -> Iterator[tuple[Place, str]]:
-    for call, callee in flow.calls.items():
-        member = callee.member if isinstance(callee, Context) else None
-        if _is_tested(call) and (member in WAITS + STEPS or is_async(callee)):
+def missing_awaits(values: Values, places: Iterable[Place]) -> Iterator[tuple[Place, str]]:
+    for call in (one for one in places if isinstance(one.node, ast.Call)):
+        if _is_tested(call) and (values.member(call) in WAITS + STEPS or is_async(values.callee(call))):
             yield call, f"it uses {_text(call)} as a truth value, which is always true. Add `await`"
-        elif call.is_in(ast.Expr) and (member in WAITS or is_async(callee)):
+        elif call.is_in(ast.Expr) and (values.member(call) in WAITS or is_async(values.callee(call))):
             yield call, f"it drops the result of {_text(call)}, so it does not wait. Add `await`"
-        elif (
-            (remedy := _remedy(call, callee))
-            and _has_outcome(flow, call)
-            and not _has_fallback(flow, call.scope.function)
-        ):
+
+
+def missing_awaits_in(functions: Iterable[object], owner: Value = None) -> Iterator[tuple[Place, str]]:
+    """Checks code that is not replayed. `owner` is the `self` of methods."""
+    values = Values()
+    for function in functions:
+        if scope := values.scope_of(function_in(function)):
+            is_method = type(function) is FunctionType
+            values.arguments[scope] = dict.fromkeys(parameters_of(scope)[:1], owner if is_method else None)
+            yield from missing_awaits(values, scope.places)
+
+
+def unrecorded_values(flow: Flow) -> Iterator[tuple[Place, str]]:
+    for call, callee in flow.calls.items():
+        remedy = _remedy(call, callee)
+        if remedy and _has_outcome(flow, call) and not _has_fallback(flow, call.scope.function):
             yield call, f"it calls {_text(call)}, which gives another value in each replay. {remedy}"
 
 

@@ -47,6 +47,8 @@ class Flow(Values):
         self.calls: dict[Place, Value] = {}
         """The calls in the workflow's code, each with its callee."""
         self.steps: list[StepCode] = []
+        self.step_functions: list[object] = []
+        """The functions of steps that are defined outside of the workflow."""
         self.callers: dict[Scope, list[Place | None]] = defaultdict(list)
         """The calls of each function of the workflow's code. `None` stands for the SDK."""
         self.root = self.scope_of(inspect.unwrap(function))
@@ -89,11 +91,14 @@ class Flow(Values):
             function = self.inner_function(argument)
             if function and callee.member in _HANDLERS:
                 self._follow(function, {}, None)
-            elif position == _FUNCTION_POSITIONS.get(callee.member):
+            elif position != _FUNCTION_POSITIONS.get(callee.member):
+                continue
+            elif isinstance(known := self.of(argument), Known):
+                self.step_functions.append(known.value)
+            elif function or getattr(argument.node, "attr", None) in MUTATORS:
                 # The other form is a method of a variable, as in `w.step(items.append, item)`.
                 places = self._reached_from(function) if function else {*argument.children.values()}
-                if function or getattr(argument.node, "attr", None) in MUTATORS:
-                    self.steps.append(StepCode(places, call, callee.member == "on_failure"))
+                self.steps.append(StepCode(places, call, callee.member == "on_failure"))
         if callee.undo and callee.member == "step":
             self.steps.append(StepCode(self._reached_from(callee.undo), call, True))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import builtins
 import inspect
 import random
 import sys
@@ -188,7 +189,7 @@ def _outer_value(function: FunctionType, name: str) -> Known | None:
     with suppress(KeyError, ValueError):
         if name in cells:
             return Known(cells[name].cell_contents)
-        return Known(function.__globals__.get(name, function.__builtins__.get(name)))
+        return Known(function.__globals__.get(name, vars(builtins).get(name)))
     return None
 
 

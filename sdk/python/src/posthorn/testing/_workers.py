@@ -26,19 +26,20 @@ class _Deployment:
 
 
 class _Refused(Kind):
-    """Stands for a workflow that the code check has refused. Its runs stop, and the other kinds can be tested."""
+    """Replaces a kind that the code check has refused, so that the other kinds can be tested."""
 
-    def __init__(self, workflow: Kind, reason: str) -> None:
-        super().__init__(workflow.name, workflow.module)
-        self._workflow = workflow
+    def __init__(self, kind: Kind, reason: str) -> None:
+        super().__init__(kind.name, kind.module)
+        self._kind = kind
         self._reason = reason
 
     def manifest(self) -> dict[str, Any]:
-        return self._workflow.manifest()
+        return self._kind.manifest()
 
     async def run(self, task: Task) -> None:
-        of_run = {"entries": [], "matched": 0} if task.item["do"] == "run" else {}
-        task.result({"verdict": "stopped", "reason": self._reason, **of_run})
+        is_of_run = task.item["do"] in ("run", "step")
+        fields = {"entries": [], "matched": 0} if task.item["do"] == "run" else {"at": 0}
+        task.result({"verdict": "stopped" if is_of_run else "failed", "reason": self._reason, **fields})
 
 
 class _Worker(PipeTransport):
@@ -50,8 +51,8 @@ class _Worker(PipeTransport):
         self._tasks: dict[object, TaskState] = {}
         self.dispatcher = Dispatcher("test", deployment.kinds, self, deployment.options, network.environment)
         kinds = self.dispatcher.service.kinds
-        for name, texts in refusals_of(kinds.values()).items():
-            kinds[name] = _Refused(kinds[name], reason := "\n".join(texts))
+        for kind, texts in refusals_of(kinds.values()).items():
+            kinds[kind.name] = _Refused(kind, reason := "\n".join(texts))
             logger.error("%s", reason)
 
     async def start(self, becomes_current: bool = False) -> None:
