@@ -1,4 +1,4 @@
-// A service whose mistakes 0.5.0 lets pass. tests/e2e/workers/upgraded_mistakes.py runs it before and after an upgrade.
+// A service whose mistakes 0.5.0 lets pass, for tests/e2e/workers/upgraded_mistakes.py.
 import { actor, map, reject, serve, signal, workflow } from 'posthorn';
 
 const deploy = process.env.POSTHORN_RELEASE;

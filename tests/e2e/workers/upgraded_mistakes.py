@@ -13,6 +13,7 @@ from harness import equal, poll
 from languages import wait_for_workers
 from older_release import OlderRelease
 from released_sdks import RELEASES, released_sdk, with_sdk
+from service_api import request
 from subjects import ROOT
 from typescript_sdk import built_sdk, script
 from worker_client import caller
@@ -33,16 +34,14 @@ class Service:
 
     def deploy(self, sdk: Path) -> None:
         """Replaces the worker, so that each run is replayed at its next event."""
-        self.stop()
-        self._workers.append(worker := self._worker_for(sdk))
+        earlier, worker = self._workers[-1:], self._worker_for(sdk)
+        wait_for_workers(self.node, len(earlier))
+        self._workers.append(worker)
         worker.environment["POSTHORN_RELEASE"] = str(len(self._workers))
         worker.start()
-        wait_for_workers(self.node, 1)
-
-    def stop(self) -> None:
-        if self._workers and not self._workers[-1].exited():
-            equal(self._workers[-1].terminate(), 0)
-            poll("the worker has left", lambda: not self.node.api("GET", "workers"))
+        wait_for_workers(self.node, len(earlier) + 1)
+        for each in earlier:
+            equal(each.terminate(), 0)
 
     def wait_for_pause(self, number: int) -> None:
         client = caller(self._t, self.node)
@@ -72,7 +71,6 @@ def make_mistakes(t: Any, service: Service, released: Path) -> None:
     for name in RUNS:
         client.tell(f"{name}/1", "go")
     service.wait_for_pause(2)
-    service.stop()
 
 
 def upgrade(t: Any, older: OlderRelease, language: str, current: Path, worker_for: Callable[[Any, Path], script]) -> tuple[Any, ...]:
@@ -102,7 +100,7 @@ def upgrade(t: Any, older: OlderRelease, language: str, current: Path, worker_fo
 
     def have_ended() -> bool:
         equal(service.stopped_runs(), [])
-        return all(node.api("GET", f"workflows/{name}/1")["state"] == end for name, end in ends.items())
+        return all(request(node.http_port, f"/api/workflows/{name}/1")[1]["state"] == end for name, end in ends.items())
     poll("all runs end", have_ended, 60)
     equal(service.effects(), EFFECTS, "each effect happens once")
     equal([client.request(f"box/{name}", "show")[0] for name in RUNS[:4]], [1] * 4, "each call arrives once")
