@@ -27,11 +27,13 @@ export function requestOf(execution: Execution, name: string, { step, user }: En
 
 /** Answers one update after the other. Rejects if the handler has a bug. */
 export async function answerAll(
+  execution: Execution,
   next: () => Promise<UpdateRequest>,
   handle: (input: never, user: User | undefined) => unknown,
 ): Promise<never> {
   for (;;) {
     const request = await next();
+    execution.busyHandlerCount++;
     try {
       // A synchronous handler is answered before any code that it has woken can end the run.
       const reply = handle(request.input as never, request.user);
@@ -40,6 +42,8 @@ export async function answerAll(
       const failure = failureOf(error);
       if (!failure) throw error;
       request.refuse(failure.message, failure.detail);
+    } finally {
+      execution.busyHandlerCount--;
     }
   }
 }

@@ -1,7 +1,7 @@
 // One attempt of a step's function or of an activity.
 
 import type { HookInfo } from '../hooks.js';
-import { resultJson, toJson } from '../json.js';
+import { resultJson } from '../json.js';
 import { fromJson } from '../json-text.js';
 import type { DeclaredOutputs } from '../output.js';
 import { withLine } from '../source-lines.js';
@@ -18,8 +18,8 @@ export interface Origin {
   readonly what: string;
   /** The line that defines its workflow or activity. */
   readonly definedAt: string | undefined;
-  /** What follows if only a strict service refuses the result. By default, the call fails. */
-  readonly onRefusal?: 'fail' | 'stop' | 'store';
+  /** No code reads the result of a compensation. */
+  readonly isCompensation?: boolean;
   /** The outputs of a step's workflow. */
   readonly outputs?: DeclaredOutputs;
 }
@@ -99,7 +99,7 @@ export function reportFailure(task: Task, { what, definedAt }: Origin, error: un
 }
 
 /** A value that cannot be stored is not retried, because another attempt would only repeat the effect. */
-function resultOf(task: Task, { what, definedAt, onRefusal }: Origin, value: unknown): ResultFields {
+function resultOf(task: Task, { what, definedAt, isCompensation }: Origin, value: unknown): ResultFields {
   let advice = 'Return plain data, or nothing';
   try {
     const body = resultJson(value, 'the result', task.siteOf(definedAt));
@@ -107,26 +107,11 @@ function resultOf(task: Task, { what, definedAt, onRefusal }: Origin, value: unk
     advice = 'Store the data elsewhere, and return a reference to it';
     return { verdict: 'done', body: 0, b: [checkSize(body, task.bodyMax, 'the result')] };
   } catch (error) {
+    if (isCompensation) return { verdict: 'done' };
     const cause = error instanceof Error ? error.message : String(error);
-    const body = task.host.strict && onRefusal && onRefusal !== 'fail' && lenientJson(task, value);
-    if (body && onRefusal === 'store') return { verdict: 'done', body: 0, b: [body] };
-    if (body) {
-      const reason = withLine(`${what} has had its effect, and runs again after a deploy: ${cause}`, definedAt);
-      task.log(`the run has stopped: ${reason}`);
-      return { verdict: 'stopped', started: true, reason };
-    }
     const reason = withLine(`the function has returned a value that cannot be stored: ${cause}. ${advice}`, definedAt);
     task.log(`${what} failed: ${reason}`);
     return { verdict: 'failed', final: true, reason };
-  }
-}
-
-/** Returns what a service that is not strict would store, if anything. */
-function lenientJson(task: Task, value: unknown): string | undefined {
-  try {
-    return checkSize(toJson(value, 'the result', { isPortable: true }), task.bodyMax, 'the result');
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,18 +1,18 @@
 import { handled } from '../errors.js';
+import { Pending } from '../pending.js';
 import { lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import type { Execution } from './execution.js';
-import { pendingStep } from './io-watch.js';
-import type { Effect } from './unawaited.js';
+import type { Awaitable } from './unawaited.js';
 
 /** The wait of `w.condition`. Only its timeout is a step. It is not a native promise, so that a missing `await` shows. */
-export class Condition implements Promise<boolean>, Effect {
+export class Condition implements Promise<boolean>, Awaitable {
   readonly spec = { kind: 'condition' };
   /** The step of the timeout, or 0. */
   number = 0;
   isRead = false;
   readonly trace: Error | undefined;
   readonly #execution: Execution;
-  readonly #outcome = pendingStep<boolean>();
+  readonly #outcome = new Pending<boolean>();
 
   constructor(
     execution: Execution,
@@ -27,15 +27,10 @@ export class Condition implements Promise<boolean>, Effect {
       return;
     }
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
-    execution.unawaited.onStart(this);
+    execution.unawaited.onCondition(this);
     // Other code may run before the `await` returns, so the predicate is evaluated only when all code waits.
     execution.conditions ??= new Set();
     execution.conditions.add(this);
-    execution.onOpenWait();
-  }
-
-  get promise(): Promise<boolean> {
-    return this.#outcome.promise;
   }
 
   get [Symbol.toStringTag](): string {
@@ -48,8 +43,8 @@ export class Condition implements Promise<boolean>, Effect {
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
     this.isRead = true;
-    this.#execution.unawaited.onRead(this);
-    return this.promise.then(onValue, onError);
+    this.#execution.unawaited.onConditionRead(this);
+    return this.#outcome.promise.then(onValue, onError);
   }
 
   catch<B = never>(onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<boolean | B> {

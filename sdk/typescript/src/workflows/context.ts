@@ -81,9 +81,10 @@ export interface ChildOptions extends Deadline {
   detached?: boolean;
 }
 
-export interface StepOptions<T = unknown> extends AttemptOptions, Deadline {
+/** `Args` are the arguments of the step, which its `undo` gets too. */
+export interface StepOptions<T = unknown, Args extends readonly unknown[] = []> extends AttemptOptions, Deadline {
   /** Runs if the run fails or is cancelled, unless no attempt has started, or the only one threw `reject`. */
-  undo?: (context: UndoContext<T>) => unknown;
+  undo?: (...args: [...Args, context: UndoContext<T>]) => unknown;
   /** The policy of `undo`, which does not inherit that of the step. */
   undoPolicy?: AttemptOptions;
 }
@@ -98,6 +99,9 @@ type StepCaller<All, Messages> = {
     ...args: Arguments<MessageOf<All[K]>, [options?: CallStepOptions<Messages>]>
   ) => Step<ReplyOf<All[K]>>;
 };
+
+/** The copies that a function gets of its arguments. */
+type Copies<Args extends readonly unknown[]> = { -readonly [K in keyof Args]: Stored<Args[K]> };
 
 type First<Steps> = { [K in keyof Steps]: { key: K; value: Awaited<Steps[K]> } }[keyof Steps];
 
@@ -117,12 +121,24 @@ export interface WorkflowContext<Progress = unknown> {
 
   /**
    * Runs a function that may do I/O, retries it, and records its result. The function must not use `w`.
-   * A result that is not JSON, or is too large, fails the step at once.
+   * A result that cannot be stored, or is too large, fails the step at once.
    */
   step<T>(
     name: string,
     run: (context: StepContext) => T,
     options?: StepOptions<Stored<Awaited<NoInfer<T>>>>,
+  ): Step<Stored<Awaited<T>>>;
+  /**
+   * The same with arguments, which are copied now and compared in each replay. Give them to each step in a loop.
+   *
+   * @example
+   * for (const supplier of suppliers) await w.step('pay', [supplier], (to, { key }) => bank.pay(to, key));
+   */
+  step<Args extends readonly unknown[] | [], T>(
+    name: string,
+    args: Args,
+    run: (...args: [...Copies<NoInfer<Args>>, context: StepContext]) => T,
+    options?: StepOptions<Stored<Awaited<NoInfer<T>>>, Copies<NoInfer<Args>>>,
   ): Step<Stored<Awaited<T>>>;
 
   /** Calls an actor once: `w.call(stock, 'lamp').take({ count: 1 }, { undo: s => s.add({ count: 1 }) })`. */
@@ -233,6 +249,13 @@ export interface WorkflowContext<Progress = unknown> {
   onFailure<M>(kind: Kind<M>, id: string): Sender<M>;
   /** Registers a function as a compensation. */
   onFailure(name: string, run: (context: StepContext) => unknown, policy?: AttemptOptions): void;
+  /** The same with arguments, which are copied now and compared in each replay. */
+  onFailure<Args extends readonly unknown[] | []>(
+    name: string,
+    args: Args,
+    run: (...args: [...Copies<NoInfer<Args>>, context: StepContext]) => unknown,
+    policy?: AttemptOptions,
+  ): void;
   /** Registers a message to a queue, an activity or an actor by its name. */
   onFailure(to: string, type: string, message?: unknown): void;
 
@@ -251,7 +274,7 @@ export interface WorkflowContext<Progress = unknown> {
   random(): number;
   /** Returns a recorded random UUID. */
   uuid(): string;
-  /** Returns the time of the run's last event, in milliseconds since 1970. */
+  /** Returns the time of the run's last event, in milliseconds since 1970. So does `Date.now()` in the workflow's code. */
   now(): number;
   /** Returns the same time as a date. */
   time(): Date;

@@ -3,6 +3,11 @@ import { PassedSteps } from './passed-steps.js';
 
 export interface OpenStep {
   readonly spec: StepSpec;
+  readonly number?: number;
+  /** How the code uses a function, call or child that has not lost a race. Any other step has none. */
+  readonly use?: 'awaited' | 'unawaited' | undefined;
+  /** The stack of its start. Only a replay that looks for the line has it. */
+  readonly trace?: Error | undefined;
   onEvent(event: Entry): void;
 }
 

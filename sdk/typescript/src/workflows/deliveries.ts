@@ -7,21 +7,19 @@ import { Pending } from '../pending.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
-import { endIoWatch, onNewPromise } from './io-watch.js';
+import { type Clock, useClock } from './clock.js';
 import { promiseHooks } from './promise-hooks.js';
 import { type RaceWatcher, watchRaces } from './race-watch.js';
 import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';
 
 /** The execution that a delivery resumes. */
-export interface Recipient extends Scope, RaceWatcher {
+export interface Recipient extends Scope, RaceWatcher, Clock {
   readonly name: string;
   readonly host: TaskHost;
   readonly context: Isolate;
   /** The time for one delivery. */
   readonly timeout: number;
-  /** A delivery sets it if the code has started a timer or I/O while a wait was open. */
-  hasStartedIo: boolean;
   onHang(hang: Hang): void;
   /** If false, a delivery reports its rejections only if one of them has no reader. */
   readonly wantsRejections: boolean;
@@ -137,6 +135,7 @@ function run(delivery: Delivery): void {
   nextTick(afterRun, recipient);
   setScope(recipient);
   watchRaces(recipient);
+  useClock(recipient);
   settled = delivery.settled;
   settledCount = 0;
   beginWatch(recipient.name, recipient.timeout, recipient.host.hangPolicy);
@@ -145,10 +144,10 @@ function run(delivery: Delivery): void {
 
 function afterRun(recipient: Recipient): void {
   const hang = endWatch();
-  if (endIoWatch()) recipient.hasStartedIo = true;
   settled = undefined;
   setScope(undefined);
   watchRaces(undefined);
+  useClock(undefined);
   if (hang) {
     recipient.onHang(hang);
     endAndYield();
@@ -163,7 +162,6 @@ const hooks = {
     if (!settled) return;
     countHook();
     if (parent) onChild(promise, parent);
-    else onNewPromise();
   },
 
   onSettledInDelivery(promise: Promise<unknown>): void {

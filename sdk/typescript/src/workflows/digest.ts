@@ -9,7 +9,7 @@ const seed = 0x811c9dc5 | 0;
 const [quote, backslash, comma, openBrace, closeBrace, openBracket, closeBracket] = Buffer.from('"\\,{}[]');
 
 /** Returns `undefined` for a step that has no plain data. */
-export function digestOf({ kind, body, routingKey, reason }: StepSpec): number | undefined {
+export function digestOf({ kind, args, body = args, routingKey, reason }: StepSpec): number | undefined {
   // The words of a refusal may change, for example with the library of a schema.
   if (kind === 'answer') return hashJson(reason === undefined ? (body ?? '') : 'refused');
   if (body === undefined || kind === 'run' || kind === 'version' || kind === 'write') return undefined;

@@ -1,7 +1,7 @@
 import { checkInteger, checkNoOthers } from '../arguments.js';
-import type { UserFunction } from '../source-lines.js';
 import type { Execution } from './execution.js';
 import { SkippedSignals } from './skipped-signals.js';
+import type { StepFunction } from './step-function.js';
 
 export interface CacheLimits {
   /** Default: 10,000. */
@@ -53,7 +53,7 @@ export class ExecutionCache {
   }
 
   /** Looks for a step's function in an execution that has passed the grant `previous`. */
-  findFunction(run: string, previous: unknown, step: number): [Execution, UserFunction] | undefined {
+  findFunction(run: string, previous: unknown, step: number): [Execution, StepFunction] | undefined {
     const cached = this.#runs.get(run);
     const code = cached?.passed.has(previous) && cached.execution.functions.get(step);
     return code ? [cached!.execution, code] : undefined;

@@ -15,6 +15,8 @@ import {
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
+import { type Cause, ChangedSteps, describeChange } from './changed-steps.js';
+import { withRealTime } from './clock.js';
 import { Cursor, type OpenStep } from './cursor.js';
 import { deliver, type Recipient, type Rejected } from './deliveries.js';
 import { digestOf, subjectOf } from './digest.js';
@@ -23,16 +25,17 @@ import {
   entryInWords,
   hasEffect,
   isEvent,
+  isForMessage,
   isPassive,
   isStartOf,
   type StepSpec,
   stepInWords,
 } from './history.js';
-import { armIoWatch } from './io-watch.js';
 import type { Race } from './race-watch.js';
-import { isMessageWait, Races } from './races.js';
+import { isStep, Races } from './races.js';
 import { RunHooks } from './run-hooks.js';
 import type { Skip } from './skipped-signals.js';
+import type { StepFunction } from './step-function.js';
 import { Unawaited } from './unawaited.js';
 import type { Hang } from './watchdog.js';
 
@@ -76,10 +79,11 @@ export class Execution implements Recipient {
   /** The length of the history before the code ran. */
   readonly givenCount: number;
   /** The functions of open steps and of compensations. */
-  readonly functions = new Map<number, UserFunction>();
+  readonly functions = new Map<number, StepFunction>();
   /** The number of those functions that are running. */
   attemptCount = 0;
-  hasRunFunction = false;
+  /** The number of handlers of `w.onUpdate` that have not answered. */
+  busyHandlerCount = 0;
   /** The first use of `w` outside of a delivery. */
   misuse: Error | undefined;
   /** Lines for the worker's log. */
@@ -93,29 +97,31 @@ export class Execution implements Recipient {
   races: Races | undefined;
   /** The input or the event that has resumed the code last. */
   lastEntry!: Entry;
-  /** That entry is new, or was recorded after version 0.4. */
-  followsNewRules = false;
+  /** The code has run from that entry to its next wait before. Its mistakes then do not stop the run. */
+  isPast = false;
+  /** The event that the task delivers after the replay. */
+  nextEvent: Entry | undefined;
+  /** The history is that of a `step` task, so its open steps may have ended since. */
+  isCut = false;
+  /** It is made for the first digest that differs. */
+  changedSteps: ChangedSteps | undefined;
   /** The `now` of the last task. */
   taskTime = 0;
   /** Whether each step keeps the stack of its start. */
   tracesSteps = false;
   /** The deploy check sets it, to learn where an entry without a note may replay differently. */
   onDoubt: ((text: string) => void) | undefined;
+  /** The deploy check sets it, to learn of the changed steps that stop nothing. */
+  onChange: ((text: string) => void) | undefined;
   progress: string | undefined;
   /** The changes since the last result. */
   attributes: Attributes | undefined;
+  /** How the code has ended. See `runEnding`. */
   ending: Ending | undefined;
   hasCodeEnded = false;
-  /** The stack of the call of `w.continueAsNew`. */
-  continuedAt: Error | undefined;
-  /** The promise that the code has returned. */
-  outcome: Promise<unknown> | undefined;
-  hasStartedIo = false;
-  /** The length of the history when a diagnosis last found that the code does not await its I/O. */
-  ioCheckedAt = 0;
+  /** The last event came after the code had ended. */
+  isAfterEnd = false;
   isCleaningUp = false;
-  /** The run has stopped at a mistake that only a strict service refuses. */
-  isRefused = false;
   /** A task is advancing the run, and has no event left for later. Any other execution only repeats the past. */
   isLive = false;
   traceparent: string | undefined;
@@ -131,12 +137,14 @@ export class Execution implements Recipient {
   /** No condition is decided until those signals have arrived. */
   #isCatchingUp = false;
   readonly #cursor: Cursor;
+  /** The last event, or the input, if no code has run from it to its next wait. */
+  readonly #unfinished: Entry | undefined;
   // These two are made on demand, since most runs need neither.
   #versions: Map<string, number> | undefined;
-  #changedSubjects: Set<string> | undefined;
+  /** The open steps that no code had awaited when the code ended. */
+  #leftOver: Set<number> | undefined;
   /** Names the running code if that must not use `w`. */
   #stepless: string | undefined;
-  #hasOpenedWait = false;
   /** A guard at the end of the history counts as passed. See `replayToGoOn`. */
   #mayAssume = true;
   #isAssuming = false;
@@ -150,6 +158,8 @@ export class Execution implements Recipient {
     this.#cursor = new Cursor(history);
     this.open = this.#cursor.open;
     this.givenCount = history.length;
+    // After a stop, the node keeps the event, and the entries up to the last compensation that follows it.
+    this.#unfinished = history.at(-1)?.unfinished ? (history.findLast(isEvent) ?? history[0]) : undefined;
     this.context = host.isolate;
     this.hooks = host.hooks && new RunHooks(host.hooks, this);
   }
@@ -163,7 +173,7 @@ export class Execution implements Recipient {
   static async replayToGoOn(make: () => Execution, task?: Task): Promise<Execution> {
     const first = make();
     await first.replay(task);
-    const isAtRest = first.history.length === first.givenCount && !first.ending && first.firstAwaited;
+    const isAtRest = first.history.length === first.givenCount && !first.runEnding && first.firstAwaited;
     if (!first.#isAssuming || isAtRest) return first;
     first.stop('it was replaced by another replay');
     const second = make();
@@ -193,6 +203,16 @@ export class Execution implements Recipient {
   /** The time of the code. */
   get now(): number {
     return this.lastEntry.since ?? this.lastEntry.at!;
+  }
+
+  /** What `Date` gives in a delivery. Hooks run before the code has begun and after it has ended. */
+  get codeTime(): number | undefined {
+    return this.ending || this.hooks?.isEntering ? undefined : this.now;
+  }
+
+  /** The code's ending, once the steps that no code awaits have ended too. Read it only between deliveries. */
+  get runEnding(): Ending | undefined {
+    return this.#isFinishing ? undefined : this.ending;
   }
 
   /** The time from which a new deadline counts. After an outage, it is later than the time of the code. */
@@ -247,13 +267,12 @@ export class Execution implements Recipient {
     });
     if (this.hooks?.isEntering) this.stop('a hook awaits something before `next`, which it must not do for a workflow');
     if (this.conditions?.size) await this.#releaseConditions(task);
-    if (!this.ending) this.races?.check();
     while (!this.#hasStopped) {
       const next = cursor.seek(entry => isEvent(entry) && this.open.has(entry.step), true);
       if (!this.hasCodeEnded) this.#checkWithdrawals();
-      if (!next || this.#hasStopped) return;
-      if (this.accepts(next)) await this.deliver(next, task);
-      else if (cursor.isCancellation(next)) this.#skipCleanUp(next);
+      if (!next || this.#hasStopped) return this.#withdrawMessageWaits();
+      if (this.hasCodeEnded && cursor.isCancellation(next)) this.#skipCleanUp(next);
+      else if (this.accepts(next)) await this.deliver(next, task);
       // A run whose code has ended stays open until its sends have left, and records outcomes meanwhile.
       else if (this.hasCodeEnded && isEvent(next) && this.open.has(next.step)) this.#close(cursor.pass(next).step);
       else this.#stopAtUnexpected(next);
@@ -261,21 +280,23 @@ export class Execution implements Recipient {
   }
 
   accepts(event: Entry): boolean {
-    return !this.ending && isEvent(event) && this.open.has(event.step);
+    return !this.runEnding && isEvent(event) && this.open.has(event.step);
   }
 
   /** Ends an open step, and lets the code run until it waits. It stops if the task is aborted. */
   async deliver(event: Entry, task?: Task): Promise<void> {
     const step = this.open.get(event.step)!;
+    this.isAfterEnd = this.hasCodeEnded;
+    const resumes = !this.isAfterEnd || this.#leftOver?.delete(event.step);
     await deliver(this, () => {
-      if (!this.#mayResume(task)) return;
+      if (!this.#mayResume(task) && (this.#hasStopped || !this.isAfterEnd)) return;
       this.#resumeBy(event, !this.expected);
       this.#close(this.#cursor.pass(event).step);
-      if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
-      step.onEvent(event);
+      if (resumes) step.onEvent(event);
     });
     if (this.conditions?.size) await this.#releaseConditions(task);
-    if (!this.ending) this.races?.check();
+    this.races?.afterEvent();
+    if (!this.isAfterEnd && !this.expected) this.#withdrawMessageWaits();
   }
 
   /** Returns false if the code may not add to the history now. Stops the run if that is the code's mistake. */
@@ -299,11 +320,7 @@ export class Execution implements Recipient {
   /** Returns the entry of a step's start, which is the recorded one in a replay. There is none if the run is over. */
   start(spec: StepSpec): Entry | undefined {
     if (!this.mayRecord()) {
-      if (this.#hasContinued && hasEffect(spec))
-        this.onDroppedStep(
-          spec,
-          withDeepStack(() => new Error()),
-        );
+      if (hasEffect(spec)) this.#onDroppedStep(spec);
       return undefined;
     }
     const expected = this.#seekStart(spec);
@@ -311,22 +328,14 @@ export class Execution implements Recipient {
     if (!expected) this.#checkNew(spec);
     else if (isStartOf(expected, spec)) this.checkRecorded(expected, spec);
     else this.#mismatch(expected, `has ${stepInWords(spec)}`);
-    return this.ending ? undefined : this.#cursor.pass(expected ?? this.#newEntry(spec));
+    const entry = expected ?? this.#newEntry(spec);
+    return this.ending ? undefined : this.#cursor.pass(entry);
   }
 
-  onOpenWait(): void {
-    this.#hasOpenedWait = true;
-    armIoWatch();
-  }
-
-  onEntrant(race: Race, entrant: unknown, index: number): ((outcome: unknown) => void) | undefined {
-    if (!(entrant instanceof Promise || isMessageWait(entrant))) return undefined;
+  onEntrant(race: Race, entrant: unknown): ((outcome: unknown) => void) | undefined {
+    if (!(entrant instanceof Promise || isStep(entrant))) return undefined;
     this.races ??= new Races(this);
-    return this.races.onEntrant(race, entrant, index);
-  }
-
-  addFunction(step: number, code: UserFunction): void {
-    this.functions.set(step, code);
+    return this.races.onEntrant(race, entrant);
   }
 
   /** Returns true if the history has this step next. */
@@ -373,7 +382,7 @@ export class Execution implements Recipient {
   /** Runs code that a replay skips. An exception stops the run: if the workflow caught it, its replay would differ. */
   guard<T>(make: () => T): T | undefined {
     try {
-      return this.withoutSteps('the function of `w.run`', make);
+      return this.withoutSteps('the function of `w.run`', () => withRealTime(make));
     } catch (error) {
       this.stopAtException(error);
       return undefined;
@@ -399,17 +408,6 @@ export class Execution implements Recipient {
     if (ending.verdict !== 'failed') this.hooks?.onEnd(result);
   }
 
-  /** Returns what the code gets from `w.continueAsNew`, unless that is a step that never ends. */
-  continuation(): Promise<never> | undefined {
-    return undefined;
-  }
-
-  /** The code has started a step after `w.continueAsNew`. `trace` has its stack. */
-  onDroppedStep(spec: StepSpec, trace: Error): void {
-    const text = `its code has ${spec.kind} '${subjectOf(spec)}' after \`w.continueAsNew\`, so that step never runs`;
-    this.refuse(`${text}. Call \`w.continueAsNew\` last, outside of \`try\``, lineOfCaller(trace));
-  }
-
   /** Ends the code. A rejection or a `StepError` fails the run, and any other exception stops it. */
   onException(error: unknown): void {
     if (this.#hasContinued) {
@@ -431,17 +429,10 @@ export class Execution implements Recipient {
     this.ending ??= { verdict: 'stopped', reason };
   }
 
-  warn(text: string, line: string | undefined): void {
-    this.host.warn(this.name.split('/', 1)[0]!, withLine(text, line ?? this.origin));
-  }
-
-  /** Stops a strict run at a mistake that version 0.4 has ignored, also if the code has ended. Otherwise it warns. */
+  /** Stops the run at a mistake, also if its code has ended. Earlier code has gone on from the past, so this does too. */
   refuse(text: string, line: string | undefined, cause?: string): void {
-    if (this.#hasStopped) return;
-    this.isRefused = this.host.strict && this.followsNewRules;
-    if (!this.isRefused) this.warn(text, line);
-    else
-      this.ending = { verdict: 'stopped', reason: cause ? `${text}. ${cause}` : withLine(text, line ?? this.origin) };
+    if (this.#hasStopped || this.isPast) return;
+    this.ending = { verdict: 'stopped', reason: cause ? `${text}. ${cause}` : withLine(text, line ?? this.origin) };
   }
 
   get wantsRejections(): boolean {
@@ -475,20 +466,49 @@ export class Execution implements Recipient {
   /** Compares what the code gives a step with what it gave before. */
   protected checkRecorded(entry: Entry, spec: StepSpec): void {
     if (entry.digest === undefined) return;
-    const subject = subjectOf(spec);
-    const revision = this.program.revisions.get(subject) ?? 0;
-    if ((entry.revision ?? 0) !== revision || (digestOf(spec) ?? entry.digest) === entry.digest) return;
-    // A loop would pay for a stack trace in each round.
-    if (this.#changedSubjects?.has(subject)) return;
-    this.#changedSubjects ??= new Set();
-    this.#changedSubjects.add(subject);
-    const text =
-      `its code gives ${spec.kind} '${subject}' other data than its history has recorded. ` +
-      'Take times, random values and settings from `w`. ' +
-      `For a change on purpose, use \`w.version\`, or the option \`revisions: { '${subject}': ${revision + 1} }\``;
+    const digest = digestOf(spec) ?? entry.digest;
+    if (digest === entry.digest || (entry.revision ?? 0) !== this.#revisionOf(spec)) return;
+    this.changedSteps ??= new ChangedSteps(this.history.concat(this.nextEvent ?? []), this.host.release);
+    const cause = this.changedSteps.add(entry, digest);
+    // Only the task of that function knows that it has to run.
+    if (cause === 'mayRun' && this.isCut) this.changedSteps.functions.set(entry.step, this.#describeChange(spec, cause));
+    else if (cause) this.stop(this.#describeChange(spec, cause));
+    else this.onChange?.(this.#describeChange(spec));
+  }
+
+  #describeChange(spec: StepSpec, cause?: Cause): string {
     const line = lineOfCaller(withDeepStack(() => new Error()));
-    if (this.host.strict) this.stop(withLine(text, line ?? this.origin));
-    else this.warn(text, line);
+    return withLine(describeChange(spec, this.#revisionOf(spec), cause), line ?? this.origin);
+  }
+
+  #revisionOf(spec: StepSpec): number {
+    return this.program.revisions.get(subjectOf(spec)) ?? 0;
+  }
+
+  /** The code has returned or continues as new, and the run waits for the steps that no code awaits. */
+  get #isFinishing(): boolean {
+    if (this.open.size === 0 || (this.ending?.verdict !== 'done' && this.ending?.verdict !== 'continued')) return false;
+    this.#leftOver ??= new Set([...this.open].filter(([, step]) => step.use === 'unawaited').map(([number]) => number));
+    return this.#leftOver.size > 0;
+  }
+
+  /** No code would read the signals and updates that arrive while the run is finishing. */
+  #withdrawMessageWaits(): void {
+    if (!this.#isFinishing) return;
+    for (const [number, { spec }] of this.open) {
+      if (!isForMessage(spec)) continue;
+      this.#cursor.withdraw(number, spec);
+      this.#close(number);
+    }
+  }
+
+  #onDroppedStep(spec: StepSpec): void {
+    if (!this.#hasContinued && !(this.isAfterEnd && currentScope() === this)) return;
+    const [end, advice] = this.#hasContinued
+      ? ['`w.continueAsNew`', 'Call `w.continueAsNew` last, outside of `try`']
+      : ['it has returned', 'Await the promise that leads to it'];
+    const text = `its code has ${spec.kind} '${subjectOf(spec)}' after ${end}, so that step never runs. ${advice}`;
+    this.refuse(text, lineOfCaller(withDeepStack(() => new Error())));
   }
 
   get #hasStopped(): boolean {
@@ -502,10 +522,7 @@ export class Execution implements Recipient {
   #resumeBy(entry: Entry, isNew: boolean): void {
     this.lastEntry = entry;
     this.#isAssuming = false;
-    // A cancellation has none of these marks in any version.
-    if (!this.#cursor.isCancellation(entry))
-      this.followsNewRules = isNew || entry.since !== undefined || entry.note !== undefined;
-    this.unawaited.onDelivery();
+    this.isPast = !isNew && entry !== this.#unfinished;
   }
 
   /** The code may have stopped while a delivery was queued, and its task may have timed out behind other runs. */
@@ -518,11 +535,7 @@ export class Execution implements Recipient {
     // Clean-up code may settle a promise that the abandoned code awaits. The end of that code does not count.
     const isCleanUp = this.isCleaningUp;
     try {
-      this.outcome = undefined;
-      const outcome = code();
-      // With hooks, the code's own promise is already there.
-      this.outcome ??= outcome;
-      const result = await outcome;
+      const result = await code();
       const body = resultJson(result, 'the result');
       if (isCleanUp !== this.isCleaningUp) return;
       this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') }, result);
@@ -539,7 +552,6 @@ export class Execution implements Recipient {
         return this.stop(`its conditions were released ${count} times after one event: look for an endless loop`);
       hasReleased = false;
       await deliver(this, () => {
-        if (this.#hasOpenedWait && this.firstAwaited) armIoWatch();
         if (this.hasNewHandler && !this.#isCatchingUp && this.#mayResume(task)) this.#catchUp();
         for (const condition of this.conditions!) {
           if (hasReleased || this.#isCatchingUp || !this.#mayResume(task)) return;
@@ -574,13 +586,15 @@ export class Execution implements Recipient {
 
   /** A worker cannot stop a run between its tasks, and the next event may never come. */
   #warnOfStandstill(line: string | undefined): void {
-    if (!this.ending && this.firstAwaited)
-      this.warn('a run cannot go on, because its code has awaited something that is not a step: use `w.step`', line);
+    if (this.ending || !this.firstAwaited) return;
+    const text = 'a run cannot go on, because its code has awaited something that is not a step: use `w.step`';
+    this.host.warn(this.name.split('/', 1)[0]!, withLine(text, line ?? this.origin), 'stalled_run');
   }
 
   /** The code had ended before its run was cancelled, so no handler is registered any more. */
   #skipCleanUp(cancellation: Entry): void {
     this.#close(this.#cursor.pass(cancellation).step);
+    this.#leftOver = new Set();
     this.ending = { verdict: 'done' };
   }
 
@@ -611,6 +625,7 @@ export class Execution implements Recipient {
 
   #newEntry(spec: StepSpec): Entry {
     const entry: Entry = { e: 'started', step: this.stepCount + 1, ...spec };
+    if (spec.args !== undefined) entry.args = undefined;
     if (isPassive(spec)) {
       if (spec.within !== undefined) entry.due ??= this.present + spec.within;
       return entry;
@@ -618,7 +633,9 @@ export class Execution implements Recipient {
     const digest = digestOf(spec);
     if (digest === undefined) return entry;
     entry.digest = digest;
-    entry.revision = this.program.revisions.get(subjectOf(spec)) || undefined;
+    entry.release = this.host.release;
+    entry.revision = this.#revisionOf(spec) || undefined;
+    if (this.changedSteps?.isRepeatedBy(spec, digest)) this.stop(this.#describeChange(spec, 'swapped'));
     return entry;
   }
 

@@ -7,6 +7,8 @@ export interface StepSpec {
   name?: string;
   type?: string;
   body?: string;
+  /** The arguments of a function, in JSON. The history has only their digest. */
+  args?: string;
   within?: number;
   routingKey?: string;
   policy?: object;
@@ -29,6 +31,8 @@ export interface Entry extends Partial<StepSpec> {
   /** The date from which the event counts. Entries of version 0.4 lack it. */
   since?: number;
   digest?: number;
+  /** The hash of the release that has made the digest. Entries of version 0.5.0 lack it. */
+  release?: number;
   revision?: number;
   /** How the code has read the body, in JSON. */
   note?: string;

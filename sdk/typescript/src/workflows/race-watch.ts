@@ -10,7 +10,7 @@ export interface Race {
 
 export interface RaceWatcher {
   /** Returns the function to call when the entrant has settled, directly before the race reacts to that. */
-  onEntrant(race: Race, entrant: unknown, index: number): ((outcome: unknown) => void) | undefined;
+  onEntrant(race: Race, entrant: unknown): ((outcome: unknown) => void) | undefined;
 }
 
 type Method = (this: unknown, entrants: Iterable<unknown>) => Promise<unknown>;
@@ -47,10 +47,9 @@ function wrap(native: Method): Method {
 
 /** The race would call `Promise.resolve` at the same point, so all other jobs keep their order. */
 function* observe(recipient: RaceWatcher, race: Race, entrants: Iterable<unknown>): Iterable<unknown> {
-  let index = 0;
   for (const entrant of entrants) {
     const promise = Promise.resolve(entrant);
-    const onSettled = recipient.onEntrant(race, entrant, index++);
+    const onSettled = recipient.onEntrant(race, entrant);
     if (onSettled) promise.then(onSettled, onSettled);
     yield promise;
   }

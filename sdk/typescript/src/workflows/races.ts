@@ -1,165 +1,131 @@
 // A wait that has lost a `Promise.race` or a `Promise.any` stays open, and takes the next signal or update.
 
-import { lineOfCaller } from '../source-lines.js';
-import { isWaitInRace } from './dropped-waits.js';
-import { isForMessage, type StepSpec, stepInWords } from './history.js';
+import { lineOfCaller, withLine } from '../source-lines.js';
+import type { Execution } from './execution.js';
+import { type StepSpec, stepInWords } from './history.js';
 import type { Race } from './race-watch.js';
 import { readersOf } from './readers.js';
-import type { Unawaited } from './unawaited.js';
 
-interface Run {
-  readonly matched: number;
-  readonly stepCount: number;
-  readonly unawaited: Unawaited;
-  warn(text: string, line: string | undefined): void;
-  refuse(text: string, line: string | undefined): void;
-}
-
-/** A step of `w.signal` or `w.update`. */
-export interface MessageWait {
+/** A step as a race sees it. */
+export interface RacedStep {
   readonly number: number;
   readonly spec: StepSpec;
-  readonly isOpen: boolean;
   readonly hasMessage: boolean;
   /** The number of its readers, including races and `w.any`. */
   readonly readerCount: number;
+  isRaced: boolean;
 }
 
 /** This module cannot import the class, which imports the execution. */
-export function isMessageWait(value: unknown): value is MessageWait {
-  return (
-    (value as { [Symbol.toStringTag]?: string } | undefined)?.[Symbol.toStringTag] === 'Step' &&
-    isForMessage((value as MessageWait).spec)
-  );
+export function isStep(value: unknown): value is RacedStep {
+  return (value as { [Symbol.toStringTag]?: string } | undefined)?.[Symbol.toStringTag] === 'Step';
 }
 
-/** A wait or a promise that the code has passed to a race. */
+/** A step or a promise that the code has passed to a race. */
 interface Entrant {
-  /** A promise gets it when the message of that wait settles the promise. */
-  wait: MessageWait | undefined;
-  readonly promise: Promise<unknown> | undefined;
-  /** The latest race, the entrant's index in it, and the number of steps then. */
-  last: { race: Race; index: number; stepCount: number };
-  undecided: Race[];
+  readonly given: RacedStep | Promise<unknown>;
+  /** The step whose message has settled the entrant after it had lost. */
+  taken?: RacedStep;
+  /** The latest race, and the earlier ones that were undecided then. */
+  races: Race[];
   raceCount: number;
   hasWon: boolean;
-  /** The promise has settled without a value, so the code that it stands for may have stored the message. */
-  isVoid?: boolean;
+  isListed?: boolean;
 }
 
-/** A message that the code has got only through a race that was already decided. */
-export interface Loss {
-  readonly wait: MessageWait;
-  /** An async function or a callback has seen the message. The race has dropped its result. */
-  readonly isWrapped: boolean;
-  readonly text: string;
-  readonly trace: Error;
-}
-
-/** The entrants of an execution's races that may take, or have taken, a message. */
+/** The entrants of an execution's races. */
 export class Races {
   readonly #entrants = new WeakMap<object, Entrant>();
-  /** The entrants to compare with later waits after each delivery. */
-  readonly #watched = new Set<Entrant>();
+  /** The losers that hold a message. */
   readonly #takers = new Set<Entrant>();
-  readonly #newestWaits = new Map<string, MessageWait>();
-  /** The wait that has taken the message of the running delivery, and the promises that have lost with it. */
-  #delivery: { wait: MessageWait; stepCount: number; losers: Entrant[] } | undefined;
+  #openPromiseCount = 0;
+  /** The step that has taken the message of the running delivery, and the promises that have lost with it. */
+  #delivery: { step: RacedStep; stepCount: number; losers: Entrant[] } | undefined;
 
-  constructor(private readonly execution: Run) {}
+  constructor(private readonly execution: Execution) {}
 
-  get losses(): Loss[] {
-    return [...this.#takers].filter(one => !one.isVoid && isUnread(one)).map(lossOf);
+  get hasTakers(): boolean {
+    return this.#takers.size > 0;
   }
 
-  onWait(wait: MessageWait): void {
-    this.#newestWaits.set(wait.spec.name!, wait);
+  /** An entrant that is not a step has not settled, so its code may still await steps. */
+  get hasOpenPromises(): boolean {
+    return this.#openPromiseCount > 0;
   }
 
-  onMessage(wait: MessageWait): void {
-    this.#delivery = { wait, stepCount: this.execution.stepCount, losers: [] };
+  onMessage(step: RacedStep): void {
+    this.#delivery = { step, stepCount: this.execution.stepCount, losers: [] };
   }
 
   /** Returns the function that gets the entrant's outcome before the race does. */
-  onEntrant(race: Race, given: MessageWait | Promise<unknown>, index: number): (outcome: unknown) => void {
-    const { matched, stepCount } = this.execution;
-    const last = { race, index, stepCount };
-    const [wait, promise] = given instanceof Promise ? [undefined, given] : [given, undefined];
-    const entrant = this.#entrants.get(given) ?? { wait, promise, last, undecided: [], raceCount: 0, hasWon: false };
+  onEntrant(race: Race, given: RacedStep | Promise<unknown>): (outcome: unknown) => void {
+    const { matched } = this.execution;
+    const entrant = this.#entrants.get(given) ?? { given, races: [], raceCount: 0, hasWon: false };
     this.#entrants.set(given, entrant);
-    entrant.last = last;
-    entrant.undecided = [...entrant.undecided.filter(other => !other.isDecided), race];
+    entrant.races = [race, ...entrant.races.filter(other => !other.isDecided)];
     entrant.raceCount++;
-    if (wait) this.#watched.add(entrant);
+    if (isStep(given)) given.isRaced = true;
+    else this.#openPromiseCount++;
     return outcome => {
+      if (!isStep(given)) this.#openPromiseCount--;
       entrant.hasWon ||= !race.isDecided;
       if (entrant.hasWon) {
         this.#takers.delete(entrant);
-      } else if (wait?.hasMessage) {
-        this.#addTaker(entrant);
-        if (wait.spec.kind === 'signal' && isUnread(entrant)) this.execution.unawaited.onSignal(wait);
-      } else if (promise && matched < this.execution.matched) {
-        entrant.isVoid = outcome === undefined;
+      } else if (isStep(given) && given.hasMessage) {
+        this.#addTaker(entrant, given);
+        if (given.spec.kind === 'signal' && isUnread(entrant)) this.execution.unawaited.onSignal(given);
+      } else if (!isStep(given) && outcome !== undefined && matched < this.execution.matched) {
         this.#delivery?.losers.push(entrant);
       }
     };
   }
 
-  /** Call it when the code waits again after an event. */
-  check(): void {
+  /** Call it after each event. It lists a loser whose message another step waits for. */
+  afterEvent(): void {
+    const { stepCount, open } = this.execution;
     const delivery = this.#delivery;
     this.#delivery = undefined;
     // Code that has started a step has acted on the message.
-    for (const entrant of delivery?.stepCount === this.execution.stepCount ? delivery.losers : []) {
-      entrant.wait = delivery!.wait;
-      this.#addTaker(entrant);
-    }
-    for (const entrant of this.#watched) {
-      const { isOpen, hasMessage } = entrant.wait!;
-      const isReported = isUnread(entrant) && this.#report(entrant);
-      if (isReported || entrant.hasWon || entrant.isVoid || !(isOpen || (hasMessage && isUnread(entrant))))
-        this.#watched.delete(entrant);
+    if (delivery?.stepCount === stepCount) for (const loser of delivery.losers) this.#addTaker(loser, delivery.step);
+    for (const taker of this.#takers) {
+      const { kind, name } = taker.taken!.spec;
+      if (!taker.isListed && [...open.values()].some(({ spec }) => spec.kind === kind && spec.name === name))
+        if (isUnread(taker)) this.#list(taker);
     }
   }
 
-  #addTaker(entrant: Entrant): void {
+  /** Call it when the code has returned or continues as new. */
+  checkEnd(): void {
+    const passesSignals = this.execution.ending!.verdict === 'continued';
+    for (const taker of [...this.#takers].filter(isUnread)) {
+      // A function that has seen the message may have stored it in a variable, so the run does not stop.
+      if (!isStep(taker.given)) this.#list(taker);
+      else if (!passesSignals || taker.given.spec.kind !== 'signal') this.execution.refuse(...describe(taker));
+    }
+  }
+
+  #addTaker(entrant: Entrant, step: RacedStep): void {
+    entrant.taken = step;
     this.#takers.add(entrant);
-    this.#watched.add(entrant);
   }
 
-  /** Returns true if it has reported the entrant. Only a wait that the code cannot await again stops the run. */
-  #report(entrant: Entrant): boolean {
-    const { spec, hasMessage, isOpen } = entrant.wait!;
-    const { race, index, stepCount } = entrant.last;
-    const newest = this.#newestWaits.get(spec.name!);
-    const isWanted = newest?.isOpen === true && newest.number > Math.max(stepCount, entrant.wait!.number);
-    if (!isWanted && !(hasMessage && spec.kind === 'update')) return false;
-    const line = lineOfCaller(race.trace);
-    if (hasMessage && !entrant.promise && isWaitInRace(line, index)) {
-      this.execution.refuse(lossOf(entrant).text, line);
-    } else if (isWanted && (hasMessage || isOpen)) {
-      const cause = isOpen
-        ? 'has left an earlier wait open, which takes the next one'
-        : 'has a loser that has taken one';
-      const text = `its code waits again for ${stepInWords(spec)}, but a race ${cause}`;
-      this.execution.warn(`${text}. Use \`w.any\` instead of \`Promise.race\``, line);
-    } else {
-      return false;
-    }
-    return true;
+  #list(taker: Entrant): void {
+    taker.isListed = true;
+    const subject = `the loser with ${stepInWords(taker.taken!.spec)}`;
+    this.execution.skips.push({ subject, text: withLine(...describe(taker)), isPartial: false });
   }
 }
 
 /** Returns true if only races have read the entrant, and it has lost them all. */
-function isUnread({ wait, promise, undecided, raceCount, hasWon }: Entrant): boolean {
+function isUnread({ given, races, raceCount, hasWon }: Entrant): boolean {
   // Both the race and its watcher read a promise.
-  const readerCount = promise ? readersOf(promise) / 2 : wait!.readerCount;
-  return !hasWon && readerCount <= raceCount && undecided.every(race => race.isDecided);
+  const readerCount = isStep(given) ? given.readerCount : readersOf(given) / 2;
+  return !hasWon && readerCount <= raceCount && races.every(race => race.isDecided);
 }
 
-function lossOf({ wait, promise, last }: Entrant): Loss {
+function describe({ taken, races }: Entrant): [text: string, line: string | undefined] {
   const text =
-    `a wait has lost a race and has taken ${stepInWords(wait!.spec)}, which its code has not read. ` +
+    `a wait has lost a race and has taken ${stepInWords(taken!.spec)}, and no code has read its result. ` +
     'Use `w.any`, or keep the loser and await it again';
-  return { wait: wait!, isWrapped: promise !== undefined, text, trace: last.race.trace };
+  return [text, lineOfCaller(races[0]!.trace)];
 }

@@ -1,7 +1,6 @@
 import { captureContext, type Isolate } from '../async-context.js';
 import type { HookInfo, Hooks } from '../hooks.js';
-import type { Pending } from '../pending.js';
-import { pendingStep } from './io-watch.js';
+import { Pending } from '../pending.js';
 
 interface HookedExecution {
   readonly name: string;
@@ -9,7 +8,6 @@ interface HookedExecution {
   readonly isReplaying: boolean;
   readonly ending: { readonly reason?: string } | undefined;
   context: Isolate;
-  outcome: Promise<unknown> | undefined;
 }
 
 /** Runs the code of one execution inside the hooks. The run does not wait for what they do after `next`. */
@@ -27,7 +25,7 @@ export class RunHooks {
   /** Settles like the code, or rejects if a hook keeps the code from running. */
   around(input: unknown, code: () => Promise<unknown>): Promise<unknown> {
     const { execution } = this;
-    const { promise, resolve, reject } = pendingStep<unknown>();
+    const { promise, resolve, reject } = new Pending<unknown>();
     const info: HookInfo = {
       type: 'workflow',
       actor: execution.name,
@@ -42,12 +40,11 @@ export class RunHooks {
     const start = () => {
       if (execution.ending) throw new Error(`the run has stopped: ${execution.ending.reason}`);
       this.isEntering = false;
-      this.#end = pendingStep();
+      this.#end = new Pending();
       // Later deliveries start clean-up code and evaluate predicates, which need the values that the hooks have set.
       execution.context = captureContext();
       try {
-        execution.outcome = Promise.resolve(code());
-        resolve(execution.outcome);
+        resolve(Promise.resolve(code()));
       } catch (error) {
         reject(error);
       }

@@ -1,10 +1,11 @@
 import { describeError } from '../source-lines.js';
 import { Bodies } from '../wire/items.js';
 import type { ResultFields, Task } from '../worker/task.js';
-import { checkByReplay, diagnose, isSuspect } from './diagnosis.js';
+import { diagnose, isSuspect } from './diagnosis.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { type Entry, entryInWords, entryOf, readHistory } from './history.js';
+import { checkByReplay } from './replay-check.js';
 
 /** A result has at most this many notes. The others follow with later results. */
 const notesMax = 500;
@@ -20,17 +21,17 @@ export async function advanceRun(
   const history = item.history ? await readHistory(task) : undefined;
   const cached = history ? undefined : cache.claim(item.actor, item.previous);
   if (!history && !cached) return task.miss();
+  const event = item.event ? entryOf(item, item.event) : undefined;
   const execution = cached
     ? prepare(cached, task)
     : await Execution.replayToGoOn(
-        () => prepare(new Execution(program, item.actor, [...history!], task.host), task),
+        () => prepare(new Execution(program, item.actor, [...history!], task.host), task, event),
         task,
       );
   let known = (history ?? execution.history).length;
 
-  if (item.event && !execution.expected) {
-    const event = entryOf(item, item.event);
-    if (execution.history.length > known || execution.hasCodeEnded) return task.miss();
+  if (event && !execution.expected) {
+    if (execution.history.length > known || (execution.hasCodeEnded && execution.runEnding)) return task.miss();
     execution.isLive = !item.probe;
     if (execution.accepts(event)) await execution.deliver(event, task);
     else execution.stop(`its code does not wait for ${entryInWords(event)}`);
@@ -38,8 +39,6 @@ export async function advanceRun(
   }
 
   if (isSuspect(execution)) await diagnose(execution);
-  // With steps after its input, the history would look like one of version 0.4, in which such a mistake only warns.
-  if (execution.isRefused && known === 1) discardNewEntries(execution, known, execution.ending!.reason!);
   const isChecked = checkReplay && !item.probe && execution.ending?.verdict !== 'stopped';
   const checked = isChecked ? await checkByReplay(execution, known) : execution;
   if (typeof checked === 'string') discardNewEntries(execution, known, checked);
@@ -62,7 +61,8 @@ export async function advanceAfterStep(task: Task, cache: ExecutionCache, event:
   retain(task, execution, cache);
 }
 
-function prepare(execution: Execution, { item }: Task): Execution {
+function prepare(execution: Execution, { item }: Task, event?: Entry): Execution {
+  execution.nextEvent = event;
   execution.taskTime = item.now;
   execution.traceparent = item.traceparent as string | undefined;
   execution.isLive = !item.probe && !item.event;
@@ -88,7 +88,7 @@ function report(task: Task, execution: Execution, known: number, stepEnd?: Entry
 }
 
 function resultOf(execution: Execution, known: number, since?: number, stepEnd?: Entry): ResultFields {
-  const { ending, history, matched } = execution;
+  const { runEnding: ending, history, matched } = execution;
   const bodies = new Bodies(execution.host.bodyMax);
   return {
     verdict: ending?.verdict ?? 'waiting',
@@ -124,7 +124,7 @@ function takeNotes({ unsentNotes, host }: Execution, bodies: Bodies): object[] |
 }
 
 function retain(task: Task, execution: Execution, cache: ExecutionCache, successor = execution): void {
-  const { ending } = execution;
+  const { runEnding: ending } = execution;
   for (const line of execution.logLines.splice(0)) task.log(line);
   for (const skip of execution.skips.splice(0)) cache.skippedSignals.add(execution, skip);
   if (ending?.verdict === 'stopped') task.log(`the run has stopped: ${ending.reason}`);

@@ -1,18 +1,19 @@
 // One replay serves all `step` tasks of a run that name the same history.
 
 import { Pending } from '../pending.js';
-import type { UserFunction } from '../source-lines.js';
 import type { Task } from '../worker/task.js';
 import { fingerprintOf } from './closure-fingerprint.js';
 import { afterEventLoop } from './deliveries.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { type Entry, isEvent, readHistory } from './history.js';
+import type { StepFunction } from './step-function.js';
 
 /** The event loop runs after this many fingerprints, because the inspector is slow. */
 const fingerprintsAtOnceMax = 64;
 
 export class SharedReplay extends Execution {
+  override isCut = true;
   readonly #lastRecordedStep: number;
   /** The values that each compensation saw when the code first waited after its registration. */
   readonly #fingerprints = new Map<number, string | undefined>();
@@ -56,7 +57,7 @@ export class SharedReplay extends Execution {
   }
 
   /** Returns `undefined` if the function needs a replay that ends at its step. */
-  functionFor(step: number): UserFunction | undefined {
+  functionFor(step: number): StepFunction | undefined {
     const code = this.functions.get(step);
     if (!code || step > this.#lastRecordedStep || this.ending?.verdict === 'stopped') return undefined;
     if (this.open.has(step)) return code;
@@ -87,7 +88,7 @@ export class SharedReplay extends Execution {
     }
   }
 
-  #fingerprintOf(code: UserFunction): string | undefined {
+  #fingerprintOf({ code }: StepFunction): string | undefined {
     // With more values, a replay is cheaper.
     return fingerprintOf(code, this.program.code, 1000 + 20 * this.givenCount);
   }

@@ -11,7 +11,7 @@ export interface Skip {
   readonly isPartial: boolean;
 }
 
-/** The node lists 32 warnings of a worker. Senders must not displace those about the code. */
+/** The node lists 32 warnings of a worker. Senders must not displace those about stalled runs. */
 const listedMax = 8;
 
 /** Belongs to one worker. It lists a skipped signal for each run, and an ignored field for the first run. */
@@ -26,6 +26,6 @@ export class SkippedSignals {
     if (listed.has(key) || listed.size === listedMax) return;
     listed.add(key);
     const rest = listed.size === listedMax ? '. This worker lists no further such runs' : '';
-    host.warn(kind, `in the run '${name}', ${text}${rest}`);
+    host.warn(kind, `in the run '${name}', ${text}${rest}`, 'unread_signal');
   }
 }

@@ -8,11 +8,12 @@ import { fromJson } from '../json-text.js';
 import { type Kind, type Outgoing, outgoing, type PublishOptions, publication, sender } from '../kind.js';
 import type { Output } from '../output.js';
 import { currentScope } from '../scope.js';
-import { lineOfCaller, type UserFunction, withDeepStack, withLine } from '../source-lines.js';
+import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
 import { answerAll } from './answers.js';
 import { type Attributes, checkAttributes } from './attributes.js';
 import { CleanUp } from './clean-up.js';
+import { withRealTime } from './clock.js';
 import { Condition } from './condition.js';
 import type {
   ActivityOptions,
@@ -29,6 +30,7 @@ import { checkReuse } from './id-reuse.js';
 import { checkNextInput } from './notes.js';
 import type { Signal } from './signal.js';
 import { handleAll } from './signal-handler.js';
+import { takeArguments } from './step-function.js';
 import { deadlineOf, policyOf } from './step-options.js';
 import type { Update } from './update.js';
 import { Wait } from './wait.js';
@@ -68,15 +70,17 @@ export class StepRecorder implements WorkflowContext {
   }
 
   log(text: string): void {
-    if (!this.isReplaying) this.#execution.host.log(`${this.self}: ${text}`);
+    if (!this.isReplaying) withRealTime(() => this.#execution.host.log(`${this.self}: ${text}`));
   }
 
-  step<T>(name: string, run: UserFunction, { within, undo, undoPolicy, ...policy }: StepOptions<never> = {}): Wait<T> {
-    const spec = functionSpec('function', name, run, policy);
+  step<T>(name: string, ...rest: unknown[]): Wait<T> {
+    const args = takeArguments(name, rest);
+    const [run, { within, undo, undoPolicy, ...policy } = {}] = rest as [UserFunction, StepOptions<never>?];
+    const spec = functionSpec('function', name, run, args, policy);
     spec.within = timeLimit(within);
-    const undoSpec = undo && functionSpec('on_failure', name, undo, undoPolicy);
+    const undoSpec = undo && functionSpec('on_failure', name, undo, args, undoPolicy);
     const step = new Wait<T>(this.#execution, spec);
-    if (step.number !== 0) this.#execution.addFunction(step.number, run);
+    if (step.number !== 0) this.#execution.functions.set(step.number, { code: run, args });
     if (undo) this.#compensate({ ...undoSpec!, undoes: step.number }, undo);
     return step;
   }
@@ -122,7 +126,7 @@ export class StepRecorder implements WorkflowContext {
 
   onUpdate(update: Update, handler: (input: never, user: User | undefined) => unknown): void {
     checkFunction(handler, '`w.onUpdate`');
-    answerAll(() => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
+    answerAll(this.#execution, () => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
   }
 
   onSignal(signal: Signal, handler: (value: never, user: User | undefined) => unknown): () => void {
@@ -177,9 +181,13 @@ export class StepRecorder implements WorkflowContext {
     this.#execution.start({ kind: 'write', name: output.name, body });
   }
 
-  onFailure<S>(target: Kind | string, what: string | UserFunction, detail?: unknown, options?: unknown): S {
-    if (typeof what === 'function')
-      return this.#compensate(functionSpec('on_failure', target as string, what, detail as AttemptOptions), what) as S;
+  onFailure<S>(target: Kind | string, ...rest: unknown[]): S {
+    if (typeof rest[0] === 'function' || Array.isArray(rest[0])) {
+      const args = takeArguments(target as string, rest);
+      const [run, policy] = rest as [UserFunction, AttemptOptions?];
+      return this.#compensate(functionSpec('on_failure', target as string, run, args, policy), run) as S;
+    }
+    const [what, detail, options] = rest as [string, unknown, unknown];
     if (typeof target !== 'string') return sender(target, what, detail, (...args) => this.onFailure(...args));
     checkNoDelay(options, 'a compensation');
     this.#execution.start(messageSpec('on_failure', outgoing(target, what, detail)));
@@ -232,10 +240,9 @@ export class StepRecorder implements WorkflowContext {
       const { body } = outgoing(this.self, 'start', input);
       checkNextInput(execution, execution.program.schema, body);
       execution.finish({ verdict: 'continued', body });
-      execution.continuedAt = withDeepStack(() => new Error());
     }
     // The run is over, so this step is not recorded, and never ends.
-    return execution.continuation() ?? new Wait(execution, { kind: 'sleep' });
+    return new Wait(execution, { kind: 'sleep' });
   }
 
   #receive<T>(
@@ -259,7 +266,7 @@ export class StepRecorder implements WorkflowContext {
   #compensate(spec: StepSpec, run: UserFunction): void {
     const entry = this.#execution.start(spec);
     if (!entry) return;
-    this.#execution.addFunction(entry.step, run);
+    this.#execution.functions.set(entry.step, { code: run, args: spec.args });
     if (types.isGeneratorFunction(run)) {
       const text = 'a compensation is a generator function, so its body would never run. Remove its `*`';
       this.#execution.refuse(text, lineOfCaller());
@@ -276,9 +283,9 @@ function messageSpec(kind: string, { to, type, body }: Outgoing): StepSpec {
   return { kind, name: to, type, body };
 }
 
-function functionSpec(kind: string, name: string, run: UserFunction, options?: AttemptOptions): StepSpec {
+function functionSpec(kind: string, name: string, run: UserFunction, args: string | undefined, options?: AttemptOptions): StepSpec {
   checkFunction(run, `the step '${checkString(name, 'the name of a step')}'`);
-  return { kind, name, policy: policyOf(name, options) };
+  return { kind, name, args, policy: policyOf(name, options) };
 }
 
 function undoMessage(to: string, undo: (actor: never) => unknown): Outgoing {

@@ -1,13 +1,11 @@
-import type { UserFunction } from '../source-lines.js';
 import type { ResultFields, Task } from '../worker/task.js';
-import { type Origin, reportFailure, runAttempt } from './attempt.js';
-import { FreshReplay } from './closure-check.js';
-import type { AttemptOptions, UndoContext } from './context.js';
+import { reportFailure, runAttempt } from './attempt.js';
 import { Execution, type Program } from './execution.js';
 import type { ExecutionCache } from './execution-cache.js';
 import { type Entry, readHistory } from './history.js';
 import { advanceAfterStep } from './run-task.js';
 import { SharedReplay } from './shared-replay.js';
+import { callFunction, type StepFunction } from './step-function.js';
 
 /** After a longer function, this clock may have drifted from the node's. */
 const advanceTimeMax = 1000;
@@ -26,12 +24,11 @@ export async function attemptStep(
   const found =
     cache.findFunction(item.actor, item.previous, step) ?? (await functionOfHistory(program, task, cache, checkReplay));
   if (!found) return;
-  const fresh = checkReplay ? await FreshReplay.of(task, ...found) : undefined;
-  const [execution, code] = fresh?.beginAttempt() ?? found;
-  if (fresh?.refusal) return stopRun(task, fresh.refusal.message);
-  execution.hasRunFunction = true;
+  const [execution, code] = found;
+  const change = execution.changedSteps?.functions.get(step);
+  if (change) return stopRun(task, change);
   const { definedAt, outputs } = program;
-  const origin = { what: `step ${step}`, definedAt, outputs, onRefusal: onRefusalOf(execution, step) };
+  const origin = { what: `step ${step}`, definedAt, outputs, isCompensation: !execution.open.has(step) };
   const name = task.host.hooks ? execution.nameOf(step) : '';
   let result: ResultFields | undefined;
   execution.attemptCount++;
@@ -40,12 +37,11 @@ export async function attemptStep(
       task,
       origin,
       { type: 'step', name, message: undefined },
-      code as (context: UndoContext) => unknown,
+      context => callFunction(code, context),
     );
   } catch (error) {
     if (execution.misuse && error === execution.misuse)
       return task.result({ verdict: 'stopped', reason: execution.misuse.message, started: true });
-    if (fresh?.refusal) return stopRun(task, fresh.refusal.message, { started: true });
     return reportFailure(task, origin, error);
   } finally {
     execution.attemptCount--;
@@ -65,22 +61,13 @@ export async function attemptStep(
   if (!task.hasEnded) task.result(result);
 }
 
-/** A failure would let the code take a step that has succeeded for one that has failed. */
-function onRefusalOf(execution: Execution, step: number): Origin['onRefusal'] {
-  const spec = execution.open.get(step)?.spec;
-  // No code reads the result of a compensation.
-  if (!spec) return 'store';
-  // A stopped run repeats the function.
-  return (spec.policy as AttemptOptions | undefined)?.attempts === 1 ? 'fail' : 'stop';
-}
-
 /** Ends the task if it finds no function. */
 async function functionOfHistory(
   program: Program,
   task: Task,
   cache: ExecutionCache,
   checkReplay: boolean,
-): Promise<[Execution, UserFunction] | undefined> {
+): Promise<[Execution, StepFunction] | undefined> {
   const { actor, history, historyId } = task.item;
   const step = task.item.step as number;
   if (!history) return void task.miss();
@@ -99,10 +86,11 @@ async function replayFunction(
   program: Program,
   task: Task,
   entries: Entry[],
-): Promise<[Execution, UserFunction] | undefined> {
+): Promise<[Execution, StepFunction] | undefined> {
   const { actor, step } = task.item;
   const isRecorded = entries.some(entry => entry.step === step);
   const execution = new Execution(program, actor, entries, task.host);
+  execution.isCut = true;
   await execution.replay(task);
   if (task.isAborted) return undefined;
   const code = isRecorded && execution.functions.get(step as number);
@@ -111,7 +99,7 @@ async function replayFunction(
   return undefined;
 }
 
-function stopRun(task: Task, reason: string, fields?: { started?: true; hung?: true }): void {
+function stopRun(task: Task, reason: string, fields?: { hung?: true }): void {
   task.log(`the run has stopped: ${reason}`);
   task.result({ verdict: 'stopped', reason, ...fields });
 }

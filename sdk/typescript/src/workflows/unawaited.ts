@@ -1,20 +1,14 @@
 import { failureOf } from '../errors.js';
-import { lineOfCaller } from '../source-lines.js';
+import type { OpenStep } from './cursor.js';
 import type { Rejected } from './deliveries.js';
 import { subjectOf } from './digest.js';
-import { dropsWait } from './dropped-waits.js';
-import { isPassive, type StepSpec, stepInWords } from './history.js';
 import { hasReader } from './readers.js';
 
-/** A step that the code can await. */
-export interface Effect {
+/** A step or a condition that the code can await. */
+export interface Awaitable extends Pick<OpenStep, 'spec' | 'trace'> {
   readonly number: number;
-  readonly promise: Promise<unknown>;
-  readonly spec: StepSpec;
-  /** The code has awaited it, or has given it to `w.any`. */
+  /** The code has awaited it, has called its `catch`, or has given it to `w.any`. */
   readonly isRead: boolean;
-  /** The stack of its start. Only a replay that looks for the line has it. */
-  readonly trace: Error | undefined;
 }
 
 export interface Oversight {
@@ -24,17 +18,13 @@ export interface Oversight {
 
 const errorsMax = 1000;
 const readFailuresMax = 16;
-const none: readonly never[] = [];
 
-/** The steps and errors of an execution that no code has awaited so far. */
+/** The failures, conditions and signals of an execution that no code has read so far. */
 export class Unawaited {
-  /** Whether the last delivery has rejected a promise. */
-  hasRejected = false;
-  /** The effects that the last delivery has started. */
-  #recent: Effect[] = [];
-  // The others are made on demand, since most runs await each step at once.
-  #earlier: Set<Effect> | undefined;
-  #failedSteps: WeakMap<Error, Effect> | undefined;
+  // All are made on demand, since most runs await each step at once.
+  #conditions: Set<Awaitable> | undefined;
+  #failedSteps: Map<unknown, Awaitable> | undefined;
+  /** The last promise that has got each failure, if it had no reader then. */
   #failures: Map<unknown, Promise<unknown>> | undefined;
   /** The last failures that code has read, with the number of steps then. */
   #readFailures: { error: Error; stepCount: number }[] | undefined;
@@ -49,40 +39,31 @@ export class Unawaited {
     return Boolean(this.#failures?.size);
   }
 
-  onDelivery(): void {
-    for (const effect of this.#recent) {
-      if (effect.isRead) continue;
-      this.#earlier ??= new Set();
-      this.#earlier.add(effect);
-    }
-    this.#recent = [];
-    this.hasRejected = false;
+  onCondition(condition: Awaitable): void {
+    this.#conditions ??= new Set();
+    this.#conditions.add(condition);
   }
 
-  onStart(effect: Effect): void {
-    this.#recent.push(effect);
+  onConditionRead(condition: Awaitable): void {
+    this.#conditions?.delete(condition);
   }
 
-  onRead(effect: Effect): void {
-    this.#earlier?.delete(effect);
-  }
-
-  onSignal({ number }: Pick<Effect, 'number'>): void {
+  onSignal({ number }: Pick<Awaitable, 'number'>): void {
     this.#signals ??= new Set();
     this.#signals.add(number);
   }
 
-  onValueRead({ number }: Effect): void {
+  onValueRead({ number }: Awaitable): void {
     this.#signals?.delete(number);
   }
 
-  onFailure(effect: Effect, error: Error): void {
-    this.#failedSteps ??= new WeakMap();
-    this.#failedSteps.set(error, effect);
+  onFailure(step: Awaitable, error: Error): void {
+    this.#failedSteps ??= new Map();
+    this.#failedSteps.set(error, step);
   }
 
   onFailureRead(error: Error, stepCount: number): void {
-    this.#readFailures = [...(this.#readFailures ?? none), { error, stepCount }].slice(-readFailuresMax);
+    this.#readFailures = [...(this.#readFailures ?? []), { error, stepCount }].slice(-readFailuresMax);
   }
 
   /**
@@ -91,7 +72,6 @@ export class Unawaited {
    */
   findBugs(rejections: Rejected[]): unknown[] {
     const bugs = new Map<unknown, Promise<unknown>>();
-    this.hasRejected = rejections.length > 0;
     this.#failures ??= new Map();
     for (const { promise, error } of rejections) {
       const errors = failureOf(error) ? this.#failures : bugs;
@@ -101,67 +81,31 @@ export class Unawaited {
     return [...bugs.keys()];
   }
 
-  /** Returns true if a replay that traces the steps may find an oversight. `open` has the steps that have not ended. */
-  isSuspect(open: Effect[]): boolean {
-    if (open.length === 0 && !this.#earlier?.size && !this.hasLostFailures && this.#recent.every(one => one.isRead))
-      return false;
-    return this.#unread().length + this.#lostFailures().length + this.busy(open).length > 0;
+  /** Returns a condition that the code has never awaited, or a failure that it has never read. */
+  unread(): Oversight | undefined {
+    for (const { trace } of this.#conditions ?? [])
+      return { text: 'its code does not await a condition, so it has not waited there. Add `await`', trace };
+    for (const [error, step] of this.#failedSteps ?? []) {
+      if ((step.isRead && !this.#isLost(error)) || step.number <= this.#excusedCount()) continue;
+      const advice = step.isRead ? 'Await the async function that got it, or catch the error there' : 'Await or catch it';
+      return { text: `its code ends without reading the failure of ${inWords(step)}. ${advice}`, trace: step.trace };
+    }
+    for (const error of this.#failures?.keys() ?? []) {
+      if (this.#failedSteps?.has(error) || !this.#isLost(error)) continue;
+      const text = 'its code ends without reading a rejection. Await the async function that got it, or catch it there';
+      return { text, trace: error as Error };
+    }
+    return undefined;
   }
 
-  /** Returns the steps that the code has never awaited, and the failures that it has never read. */
-  oversights(): Oversight[] {
-    const forgotten = this.#unread().filter(
-      ({ spec, trace }) => !isPassive(spec) || (trace && dropsWait(lineOfCaller(trace))),
-    );
-    return [
-      ...forgotten.map(effect => ({
-        text: onlyWaits(effect.spec)
-          ? `its code does not await ${stepInWords(effect.spec)}, so it has not waited there. Add \`await\``
-          : `its code ends without awaiting ${inWords(effect)}. Await it, or use \`w.send\` for work that outlives the run`,
-        trace: effect.trace,
-      })),
-      ...this.#lostFailures().map(error => {
-        const effect = this.#failedSteps?.get(error);
-        const what = effect ? `the failure of ${inWords(effect)}` : 'a rejection';
-        return {
-          text: `its code ends without reading ${what}. Await the async function that got it, or catch the error there`,
-          trace: effect ? effect.trace : error,
-        };
-      }),
-    ];
-  }
-
-  /** Returns the functions, calls and children among `open` that some code still awaits. */
-  busy(open: Effect[]): Effect[] {
-    const excusedCount = this.#excusedCount();
-    return open.filter(effect => effect.isRead && !onlyWaits(effect.spec) && effect.number > excusedCount);
-  }
-
-  /** Returns those of them that `isAbandoned` picks. A step is late if it has started as the code ended. */
-  abandoned(open: Effect[], isAbandoned: (effect: Effect, isLate: boolean) => boolean): Oversight[] {
-    const recent = new Set(this.#recent);
-    return this.busy(open)
-      .filter(effect => isAbandoned(effect, recent.has(effect)))
-      .map(effect => ({
-        text:
-          `its code ends before ${inWords(effect)} ${recent.has(effect) ? 'can run' : 'has ended'}. ` +
-          'Await the function that starts it: `forEach` does not',
-        trace: effect.trace,
-      }));
-  }
-
-  #unread(): Effect[] {
-    const excusedCount = this.#excusedCount();
-    return [...(this.#earlier ?? none), ...this.#recent].filter(
-      effect => !effect.isRead && (onlyWaits(effect.spec) || effect.number > excusedCount),
-    );
-  }
-
-  #lostFailures(): Error[] {
-    const excusedCount = this.#excusedCount();
-    return ([...(this.#failures?.keys() ?? none)] as Error[]).filter(
-      error => this.#isLost(error) && (this.#failedSteps?.get(error)?.number ?? Infinity) > excusedCount,
-    );
+  /** Returns a function, call or child that some code still awaits outside of a race. */
+  abandoned(open: Iterable<OpenStep>): Oversight | undefined {
+    for (const step of open) {
+      if (step.use !== 'awaited' || step.number! <= this.#excusedCount()) continue;
+      const text = `its code ends before ${inWords(step)} has ended. Await the function that starts it: \`forEach\` does not`;
+      return { text, trace: step.trace };
+    }
+    return undefined;
   }
 
   /** Code that has caught a failure may give up the steps that it had started until then. */
@@ -169,16 +113,12 @@ export class Unawaited {
     return this.#readFailures?.findLast(({ error }) => !this.#isLost(error))?.stepCount ?? 0;
   }
 
-  #isLost(error: Error): boolean {
+  #isLost(error: unknown): boolean {
     const promise = this.#failures?.get(error);
     return promise !== undefined && !hasReader(promise);
   }
 }
 
-function inWords({ spec }: Effect): string {
+function inWords({ spec }: Pick<OpenStep, 'spec'>): string {
   return `${spec.kind} '${subjectOf(spec)}'`;
-}
-
-function onlyWaits(spec: StepSpec): boolean {
-  return isPassive(spec) || spec.kind === 'condition';
 }

@@ -1,6 +1,7 @@
 import { decodeReason } from '../error-details.js';
 import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json-text.js';
+import { Pending } from '../pending.js';
 import type { Schema } from '../schema.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
@@ -8,23 +9,24 @@ import { requestOf } from './answers.js';
 import type { OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
 import { type Entry, isForMessage, isPassive, type StepSpec, stepInWords } from './history.js';
-import { pendingStep } from './io-watch.js';
 import { EntryReader } from './notes.js';
-import type { MessageWait } from './races.js';
+import type { RacedStep } from './races.js';
+import { hasReader } from './readers.js';
 import type { Step } from './step.js';
-import type { Effect } from './unawaited.js';
+import type { Awaitable } from './unawaited.js';
 
 type Race = (winner: Wait<unknown>) => void;
 
 /** A step that waits for its outcome. It is not a native promise, because awaiting a withdrawn step starts it again. */
-export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
+export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
   /** It is 0 if the run was over or cancelled before the start. */
   number = 0;
   isRead = false;
   hasMessage = false;
+  isRaced = false;
   readonly trace: Error | undefined;
   readonly #execution: Execution;
-  readonly #outcome = pendingStep<T>();
+  readonly #outcome = new Pending<T>();
   #state: 'open' | 'withdrawn' | 'ended' = 'open';
   #hasStarted = false;
   /** The deadline of a sleep, signal or update. */
@@ -37,6 +39,8 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
   #isAwaited = false;
   /** How often the code has asked for the value. */
   #readCount = 0;
+  /** The promise that its `catch` has returned. */
+  #caught: Promise<unknown> | undefined;
   #user: string | undefined;
   /** The open calls of `any` that contain this step. */
   #races: Race[] = [];
@@ -50,15 +54,12 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
   ) {
     this.#execution = execution;
     this.#start();
-    if (spec.detached || (this.number === 0 && isPassive(spec))) return;
-    if (isPassive(spec)) execution.onOpenWait();
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
-    execution.unawaited.onStart(this);
   }
 
   /** Resolves with the one of `entries` whose end counts first, and withdraws the others. */
   static any<K>(execution: Execution, entries: [K, Wait<unknown>][]): Promise<{ key: K; value: unknown }> {
-    const { promise, resolve, reject } = pendingStep<{ key: K; value: unknown }>();
+    const { promise, resolve, reject } = new Pending<{ key: K; value: unknown }>();
     const steps = entries.map(([, step]) => step);
     const isInOrder = execution.lastEntry.since !== undefined;
     let ended: Wait<unknown> | undefined;
@@ -90,8 +91,10 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
     return promise;
   }
 
-  get isOpen(): boolean {
-    return this.#state === 'open';
+  get use(): OpenStep['use'] {
+    if (isPassive(this.spec) || this.spec.detached || this.isRaced) return undefined;
+    const isOnlyCaught = this.readerCount === 1 && this.#caught && !hasReader(this.#caught);
+    return this.isRead && !isOnlyCaught ? 'awaited' : 'unawaited';
   }
 
   get readerCount(): number {
@@ -100,10 +103,6 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
 
   get user(): User | undefined {
     return userOf(this.#user);
-  }
-
-  get promise(): Promise<unknown> {
-    return this.#outcome.promise;
   }
 
   get [Symbol.toStringTag](): 'Step' {
@@ -130,7 +129,9 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
   }
 
   catch<B = never>(onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
-    return this.then(undefined, onError);
+    const caught = this.then(undefined, onError);
+    this.#caught = caught;
+    return caught;
   }
 
   finally(onEnd?: (() => void) | null): Promise<T> {
@@ -231,12 +232,10 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
     }
     this.#hasStarted = true;
     execution.open.set(entry.step, this);
-    if (this.#isForMessage) execution.races?.onWait(this);
   }
 
   #read(): void {
     this.isRead = true;
-    this.#execution.unawaited.onRead(this);
     if (this.#error) this.#execution.unawaited.onFailureRead(this.#error, this.#execution.stepCount);
   }
 
@@ -294,7 +293,7 @@ export class Wait<T> implements Step<T>, OpenStep, Effect, MessageWait {
 
   #fail(error: StepError): void {
     this.#error = error;
-    this.#execution.unawaited.onFailure(this, error);
+    if (!this.spec.detached) this.#execution.unawaited.onFailure(this, error);
     if (this.isRead) this.#read();
     // `isRead` already says whether the code awaits the step itself.
     handled(this.#outcome.promise);

@@ -21,8 +21,8 @@ export interface WorkflowOptions extends KindOptions {
   /** An ended run is then forgotten, and its id can start a new one. Default: 7 days. */
   retention?: Duration;
   /**
-   * Raise a step's number to change its message on purpose. A replay then accepts what it was given under another number.
-   * The key is the name of an activity, a child's workflow or an update, or else the type of the message. Default: 0.
+   * Raise a step's number to change its message or its arguments on purpose. A replay then accepts what it was given under another number.
+   * The key is the name of a step, an activity, a child's workflow or an update, or else the type of the message. Default: 0.
    */
   revisions?: Readonly<Record<string, number>>;
 }
