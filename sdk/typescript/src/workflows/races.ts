@@ -2,7 +2,7 @@
 
 import { lineOfCaller, withLine } from '../source-lines.js';
 import type { Execution } from './execution.js';
-import { type StepSpec, stepInWords } from './history.js';
+import { isForMessage, type StepSpec, stepInWords } from './history.js';
 import type { Race } from './race-watch.js';
 import { readersOf } from './readers.js';
 
@@ -82,15 +82,16 @@ export class Races {
 
   /** Call it after each event. It lists a loser whose message another step waits for. */
   afterEvent(): void {
-    const { stepCount, open } = this.execution;
+    const { stepCount, open, ending } = this.execution;
     const delivery = this.#delivery;
     this.#delivery = undefined;
     // Code that has started a step has acted on the message.
     if (delivery?.stepCount === stepCount) for (const loser of delivery.losers) this.#addTaker(loser, delivery.step);
+    if (ending) return;
     for (const taker of this.#takers) {
-      const { kind, name } = taker.taken!.spec;
-      if (!taker.isListed && [...open.values()].some(({ spec }) => spec.kind === kind && spec.name === name))
-        if (isUnread(taker)) this.#list(taker);
+      if (!isUnread(taker)) this.#takers.delete(taker);
+      else if (!taker.isListed && [...open.values()].some(({ spec }) => spec.name === taker.taken!.spec.name && isForMessage(spec)))
+        this.#list(taker);
     }
   }
 
