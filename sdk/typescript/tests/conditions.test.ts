@@ -137,43 +137,18 @@ for (const [name, code, reason] of mistakes) {
   });
 }
 
-test('a condition without `await` stops a strict run at its line', async t => {
+test('a condition without `await` stops its run at its line', async t => {
   const flow = workflow('flow', async w => {
-    w.condition(() => false, { within: '1h' }); // forgotten
+    const isApproved: unknown = w.condition(() => false, { within: '1h' }); // forgotten
     await w.sleep('1s');
+    return isApproved ? 'approved' : 'refused';
   });
   const node = await virtualNode(t, [flow]);
   await node.start(flow, '1');
   await node.advance('2s');
-  assert.match(await problemsOf(node), /does not await condition/);
+  assert.match(await problemsOf(node), /does not await a condition/);
   assert.match(await problemsOf(node), lineOf('conditions.test.ts', 'forgotten'));
 });
-
-const truthValues: [string, (w: WorkflowContext) => string][] = [
-  [
-    'condition',
-    w => {
-      const isApproved: unknown = w.condition(() => false, { within: '1h' });
-      return isApproved ? 'approved' : 'refused';
-    },
-  ],
-  [
-    'signal',
-    w => {
-      if (!w.signal(go, { within: '1h' })) return 'refused';
-      return 'approved';
-    },
-  ],
-];
-
-for (const [name, code] of truthValues) {
-  test(`a ${name} as a truth value stops a strict run`, async t => {
-    const flow = workflow('flow', async w => code(w));
-    const node = await virtualNode(t, [flow]);
-    await node.start(flow, '1');
-    assert.match(await problemsOf(node), new RegExp(`does not await ${name}.*conditions\\.test\\.ts`, 's'));
-  });
-}
 
 test('one free seat goes to one of three branches', async t => {
   const flow = workflow('flow', async w => {

@@ -10,25 +10,10 @@ type Code = (w: WorkflowContext) => Promise<unknown>;
 const [left, right] = [signal<number>('left'), signal<number>('right')];
 const nothing = () => {};
 
-async function play(code: Code, strict: boolean): Promise<[RecordedRun, Plain]> {
+async function play(code: Code): Promise<[RecordedRun, Plain]> {
   const run = new RecordedRun();
-  await run.deploy(workflow('flow', code), { strict });
+  await run.deploy(workflow('flow', code));
   return [run, await run.end({}, { step: 1 })];
-}
-
-async function release(w: WorkflowContext): Promise<void> {
-  await w.step('release', nothing); // helper
-}
-
-async function withLock(w: WorkflowContext, code: () => Promise<unknown>): Promise<unknown> {
-  try {
-    return await code();
-  } catch (error) {
-    await w.step('complain', nothing);
-    throw error;
-  } finally {
-    await release(w);
-  }
 }
 
 const mistakes: [mark: string, reason: RegExp, Code][] = [
@@ -45,27 +30,6 @@ const mistakes: [mark: string, reason: RegExp, Code][] = [
     },
   ],
   [
-    'awaited',
-    /has send 'release' after `w.continueAsNew`/,
-    async w => {
-      try {
-        await w.sleep(1);
-        await w.continueAsNew();
-      } finally {
-        w.send('lock/1', 'release', {}); // awaited
-      }
-    },
-  ],
-  [
-    'helper',
-    /has function 'release' after `w.continueAsNew`/,
-    w =>
-      withLock(w, async () => {
-        await w.sleep(1);
-        return w.continueAsNew();
-      }),
-  ],
-  [
     'thrown',
     /throws an exception after `w.continueAsNew`/,
     async w => {
@@ -77,15 +41,12 @@ const mistakes: [mark: string, reason: RegExp, Code][] = [
 ];
 
 for (const [mark, reason, code] of mistakes) {
-  test(`code that ${reason.source} (${mark}) stops a strict run, and warns in any other`, async () => {
-    const [, stopped] = await play(code, true);
-    const [lenient, result] = await play(code, false);
-    assert.deepEqual([stopped.verdict, result.verdict, lenient.warnings.length], ['stopped', 'continued', 1]);
-    assert.doesNotMatch(lenient.warnings[0]!, /secret/);
-    for (const text of [stopped.reason, lenient.warnings[0]]) {
-      assert.match(text, reason);
-      assert.match(text, lineOf('continuations.test.ts', mark));
-    }
+  test(`code that ${reason.source} (${mark}) stops its run, but not in the past`, async () => {
+    const [run, stopped] = await play(code);
+    assert.match(stopped.reason, reason);
+    assert.match(stopped.reason, lineOf('continuations.test.ts', mark));
+    run.makePast();
+    assert.equal((await run.deploy(workflow('flow', code))).verdict, 'continued');
   });
 }
 
@@ -102,7 +63,7 @@ test('a loop may await `w.continueAsNew`, with a `finally` block that has no ste
       }
     }
   };
-  const [run, { verdict }] = await play(code, true);
+  const [run, { verdict }] = await play(code);
   assert.deepEqual([verdict, run.worker.log], ['continued', []]);
 });
 

@@ -125,25 +125,21 @@ test('a history of several pages passes with its own code, and never if a line i
   assert.match((await checkRuns([large], { file: 'no such file' })).failure!, /ENOENT/);
 });
 
-test('`posthorn check` takes `strict` from the call of serve, and then fails for a warning', async t => {
+test('`posthorn check` fails for a field that the code ignores', async t => {
   const schema = z.object({ discount: z.int() });
   const invoice = workflow('invoice', { input: schema }, w => w.signal(go));
   const node = await nodeWith(t, invoice);
   const input = await (await node.start(invoice, '1', { discount: 4 })).export();
-  const check = (strict: boolean) => {
-    const file = fileURLToPath(new URL(`./checked-${strict}.mjs`, import.meta.url));
+    const file = fileURLToPath(new URL('./checked.mjs', import.meta.url));
     writeFileSync(
       file,
       `import { serve, signal, workflow } from 'posthorn';
       import { z } from 'zod';
       const go = signal('go');
-      await serve('shop', [workflow('invoice', { input: z.object({}) }, w => w.signal(go))], { strict: ${strict} });`,
+      await serve('shop', [workflow('invoice', { input: z.object({}) }, w => w.signal(go))]);`,
     );
     const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-    return spawnSync(process.execPath, [main, 'check', '--runs', '-', file], { input, encoding: 'utf8' });
-  };
-  const [lenient, strict] = [check(false), check(true)];
-  assert.deepEqual([lenient.status, strict.status], [0, 1], lenient.stderr + strict.stderr);
-  assert.match(lenient.stdout, /invoice\/1 may give a wrong result: .* ignores the field 'discount'/);
-  assert.match(strict.stdout, /invoice\/1 would stop: .* ignores the field 'discount'/);
+    const { status, stdout, stderr } = spawnSync(process.execPath, [main, 'check', '--runs', '-', file], { input, encoding: 'utf8' });
+  assert.equal(status, 1, stderr);
+  assert.match(stdout, /invoice\/1 would stop: .* ignores the field 'discount'/);
 });

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { type Actor, remote, update, type Workflow, type WorkflowContext, workflow } from 'posthorn';
@@ -57,16 +56,17 @@ const steps: Record<string, (w: WorkflowContext, data: string) => unknown> = {
   invoice: (w, data) => w.child(remote<Workflow<string>>('invoice'), 'secret', data).then(), // invoice
   mail: (w, data) => w.send('mailer/secret', 'mail', data), // mail
   message: (w, data) => w.publish('amq.topic', data, {}), // message
+  pay: (w, data) => w.step('pay', [data], () => {}).then(), // pay
   ask: (w, data) => w.update(ask).then(request => request.reply(data)), // ask
 };
 
 for (const [subject, step] of Object.entries(steps)) {
-  test(`other data for '${subject}' stops a strict run, warns in any other, and passes with a revision`, async () => {
+  test(`other data for '${subject}' stops a run of the same release, and passes with another or a revision`, async () => {
     const release = (data: string, revisions = {}) =>
       workflow('flow', { revisions }, w => Promise.all([w.sleep(1), step(w, data)]));
     const run = new RecordedRun();
     await run.deploy(release('a'));
-    if (subject === 'ask') await run.end({});
+    if (subject === 'ask' || subject === 'pay') await run.end({});
     assert.equal((await run.deploy(release('a'))).verdict, 'waiting');
 
     const changed = release('secret');
@@ -74,10 +74,10 @@ for (const [subject, step] of Object.entries(steps)) {
     assert.match(reason, new RegExp(`'${subject}' other data .* \`revisions: { '${subject}': 1 }\``));
     assert.match(reason, lineOf('digests.test.ts', subject));
     assert.doesNotMatch(reason, /secret/);
-    assert.equal((await run.deploy(changed, { strict: false })).verdict, 'waiting');
-    assert.deepEqual(run.warnings, [`warning for 'flow': ${reason}`]);
-    const [strict, lenient] = [await run.check(changed, true), await run.check(changed, false)];
-    assert.deepEqual([strict.stopping.length, lenient.passed, lenient.warnings], [1, true, strict.stopping]);
+    assert.deepEqual([(await run.deploy(changed, { release: '2' })).verdict, run.worker.log], ['waiting', []]);
+    const { passed, warnings } = await run.check(changed);
+    assert.deepEqual([passed, warnings.length], [true, 1]);
+    assert.match(warnings[0]!.reason, lineOf('digests.test.ts', subject));
 
     assert.equal((await run.deploy(release('b', { [subject]: 1 }))).verdict, 'waiting');
     run.makeOld();
@@ -105,27 +105,7 @@ test('a message is copied at the call', async () => {
   assert.deepEqual([entries[0].body, entries[1].body], [{ to: 'ann' }, { to: 'bob' }]);
 });
 
-test('under the replay check, each attempt sees the variables of a fresh replay', async () => {
-  const kind = workflow('flow', async w => {
-    const [id, seen] = [randomUUID(), [] as number[]];
-    await w.step('reserve', () => [id, seen.push(1)]);
-    await w.step('capture', () => [id, seen.push(1)]);
-  });
-  for (const checkReplay of [true, false]) {
-    const run = new RecordedRun();
-    await run.deploy(kind, { checkReplay, strict: false });
-    const results = [await run.attempt(1), await run.attempt(1)];
-    await run.end();
-    results.push(await run.attempt(2));
-    assert.equal(new Set(results.map(({ body }) => body[0])).size, checkReplay ? 3 : 1);
-    assert.deepEqual(
-      results.map(({ body }) => body[1]),
-      checkReplay ? [1, 1, 1] : [1, 2, 3],
-    );
-  }
-});
-
-test('a step that uses `w` stops the run, also from a fresh replay', async () => {
+test('a step that uses `w` stops the run', async () => {
   const run = new RecordedRun();
   await run.deploy(
     workflow('flow', w => Promise.all([w.step('a', () => {}), w.step('b', () => w.send('queue', 'a'))])),

@@ -91,13 +91,13 @@ test("a workflow's hook may await I/O after `next`, but not before it", async t 
   assert.match(await problemsOf(before), /a hook awaits something before `next`/);
 });
 
-test('a strict run with hooks still stops at a step that it does not await', async t => {
+test('a run with hooks still stops at a step that it does not await', async t => {
   const flow = workflow('flow', async w => {
-    [1].forEach(async () => void (await w.step('late', () => {})));
+    void w.step('late', () => {}).then(() => {});
   });
   const node = await virtualNode(t, [flow], { hooks: [async (_, next) => void (await next())] });
   await node.start(flow, '1');
-  assert.match(await problemsOf(node), /ends before function 'late' can run/);
+  assert.match(await problemsOf(node), /ends before function 'late' has ended/);
 });
 
 test('a hook sets the trace context of a call', async t => {

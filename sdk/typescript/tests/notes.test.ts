@@ -35,7 +35,7 @@ test('a note says how each message was read, and has the value only if that diff
   const { run } = await runWith(schema, { currency: 'USD', cents: 1 }, { cents: 'x' }, { cents: 2, by: 'ann' });
   assert.deepEqual(
     run.history.slice(1).flatMap(entry => entry.note ?? []),
-    [{ as: 'taken' }, { as: 'skipped' }, { as: 'taken', value: { cents: 2, currency: 'EUR' }, ignored: ['by'] }],
+    [{ exact: true, as: 'taken' }, { as: 'skipped' }, { exact: true, as: 'taken', value: { cents: 2, currency: 'EUR' }, ignored: ['by'] }],
   );
 });
 
@@ -93,7 +93,7 @@ test('a refused update stays refused', async () => {
   assert.equal((await run.end(700)).body, 700);
 });
 
-test('a taken signal stops the run in both modes if the schema rejects it or changes it', async () => {
+test('a taken signal stops the run if the schema rejects it or changes it', async () => {
   const { run } = await runWith(cents.extend({ unit: z.enum(['a']).default('a') }), { cents: 5 });
   const unit = z.string();
   for (const [schema, reason] of [
@@ -101,13 +101,11 @@ test('a taken signal stops the run in both modes if the schema rejects it or cha
     [cents.extend({ unit: z.enum(['b']).default('b') }), /another value for the field 'unit'/],
     [z.object({ unit, cents: z.int().transform(value => value * 2) }), /another value for the field 'cents'/],
   ] as const) {
-    for (const strict of [true, false]) {
-      const result = await run.deploy(collector(schema), { strict });
+      const result = await run.deploy(collector(schema));
       assert.deepEqual([result.verdict, result.matched, result.entries], ['stopped', 3, []]);
       assert.match(result.reason, reason);
       assert.match(result.reason, /notes\.test\.ts:\d+/);
-      assert.match((await run.check(collector(schema), strict)).stopping[0]!.reason, reason);
-    }
+      assert.match((await run.check(collector(schema))).stopping[0]!.reason, reason);
   }
 });
 
@@ -123,17 +121,17 @@ test('a run goes on without a new required field until it reads that, and the ch
   await run.end({ cents: 5 });
   const stricter = cents.extend({ source: z.string() });
   const unread = billing(stricter, taken => taken.cents);
-  const result = await run.deploy(unread, { strict: true });
+  const result = await run.deploy(unread);
   assert.deepEqual([result.verdict, result.progress], ['waiting', 5]);
-  assert.match((await run.check(unread, false)).stopping[0]!.reason, /rejects it .*source/);
+  assert.match((await run.check(unread)).stopping[0]!.reason, /rejects it .*source/);
   for (const read of [(taken: Record<string, unknown>) => taken.source, (taken: object) => ({ ...taken })]) {
-    const { verdict, reason } = await run.deploy(billing(stricter, read), { strict: false });
+    const { verdict, reason } = await run.deploy(billing(stricter, read));
     assert.equal(verdict, 'stopped');
     assert.match(reason, /without the field 'source', but now reads that[\s\S]*notes\.test\.ts:\d+/);
   }
 });
 
-test('a field that the code now ignores, or now gets, stops a strict run and warns in any other', async () => {
+test('a field that the code now ignores, or now gets, stops the run, unless version 0.5.0 has taken it', async () => {
   const { run } = await runWith(cents.extend({ discount: z.int() }), { cents: 9, discount: 4, by: 'secret' });
   for (const [schema, reason] of [
     [cents.extend({ rebate: z.int().default(0) }), /now ignores the field 'discount'/],
@@ -141,14 +139,12 @@ test('a field that the code now ignores, or now gets, stops a strict run and war
   ] as const) {
     const kind = collector(schema);
     assert.match((await run.deploy(kind)).reason, reason);
-    assert.match((await run.check(kind, true)).stopping[0]!.reason, reason);
-    const report = await run.check(kind, false);
-    assert.deepEqual([report.passed, report.warnings.map(one => one.run)], [true, ['bill/1']]);
-    assert.match(report.text, reason);
-    assert.equal((await run.deploy(kind, { strict: false })).verdict, 'waiting');
-    assert.equal(run.warnings.length, 1);
-    assert.match(run.warnings[0]!, reason);
-    assert.doesNotMatch(run.warnings[0]!, /secret/);
+    assert.match((await run.check(kind)).stopping[0]!.reason, reason);
+    const { note } = run.history.findLast(entry => entry.note)!;
+    delete note.exact;
+    assert.equal((await run.deploy(kind)).verdict, 'waiting');
+    assert.match((await run.check(kind)).stopping[0]!.reason, reason);
+    note.exact = true;
   }
 });
 
@@ -201,14 +197,23 @@ test('the input keeps its defaults, and a renamed field is found', async () => {
   assert.match(renamed.reason, /taken the input, but now ignores the field 'discount'/);
 });
 
-test('a missing input stays what it was when the service becomes strict, or stops being so', async () => {
+test('a missing input stays what version 0.5.0 has made of it', async () => {
   const kind = workflow('count', async (w, count: number[] = [1]) => [await w.sleep(1), count][1]);
-  for (const strict of [true, false]) {
+  for (const isOld of [true, false]) {
     const run = new RecordedRun(new TextEncoder().encode('{ }'));
-    await run.deploy(kind, { strict });
-    await run.deploy(kind, { strict: !strict });
-    assert.deepEqual((await run.end()).body, strict ? [1] : {});
+    await run.deploy(kind);
+    if (isOld) run.history[0]!.note = { as: 'taken' };
+    await run.deploy(kind);
+    assert.deepEqual((await run.end()).body, isOld ? {} : [1]);
   }
+});
+
+test('a long integer is a bigint, unless version 0.5.0 has rounded it', async () => {
+  const body = new TextEncoder().encode('{"id":9007199254740993}');
+  const { run, past } = await runWith(undefined, body);
+  assert.deepEqual([past, (await run.deploy(collector())).progress], Array(2).fill('[ { id: 9007199254740993n } ]'));
+  run.history[2]!.note = { as: 'taken' };
+  assert.equal((await run.deploy(collector())).progress, '[ { id: 9007199254740992 } ]');
 });
 
 test('a signal that has stopped the run at once can be skipped by the repaired code', async () => {
@@ -228,11 +233,10 @@ test('entries of version 0.4 replay as before, and the check reports what the co
   const kind = collector(cents.extend({ lines: z.array(z.object({})) }));
   const result = await run.deploy(kind);
   assert.deepEqual([result.verdict, result.notes, run.worker.log], ['waiting', undefined, []]);
-  const { warnings } = await run.check(kind, false);
+  const { warnings, passed } = await run.check(kind);
   assert.match(warnings[0]!.reason, /skips the signal 'used' as invalid/);
   assert.match(warnings[1]!.reason, /ignores the field 'lines\.\*\.sku'/);
-  const report = await run.check(kind, true);
-  assert.deepEqual([report.passed, report.stopping, report.warnings], [false, [warnings[0]], []]);
+  assert.ok(passed);
 });
 
 test('continueAsNew refuses to transform a value twice', async () => {
@@ -278,16 +282,11 @@ test('a changed default inside of an instance with private fields stops the run'
   assert.match((await run.deploy(collector(withFee(200)))).reason, /another value for the field 'fee.cents'/);
 });
 
-test('a first schema that ignores a field of the input stops a strict run, as the check says', async () => {
-  const firstSteps: [strict: boolean, (w: WorkflowContext) => Promise<unknown>][] = [
-    [true, w => w.step('a', () => 1)],
-    [false, w => w.sleep(1)],
-  ];
-  for (const [strict, code] of firstSteps) {
-    const run = new RecordedRun({ qty: 3 });
-    await run.deploy(workflow('order', code), { strict });
-    const changed = workflow('order', { input: z.object({ quantity: z.int().default(1) }) }, code);
-    assert.match((await run.check(changed, true)).stopping[0]!.reason, /now ignores the field 'qty'/);
-    assert.match((await run.deploy(changed)).reason, /now ignores the field 'qty'/);
-  }
+test('a first schema that ignores a field of the input stops the run, as the check says', async () => {
+  const code = (w: WorkflowContext) => w.step('a', () => 1);
+  const run = new RecordedRun({ qty: 3 });
+  await run.deploy(workflow('order', code));
+  const changed = workflow('order', { input: z.object({ quantity: z.int().default(1) }) }, code);
+  assert.match((await run.check(changed)).stopping[0]!.reason, /now ignores the field 'qty'/);
+  assert.match((await run.deploy(changed)).reason, /now ignores the field 'qty'/);
 });

@@ -1,10 +1,6 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { reject, signal, update, type WorkflowContext, workflow } from 'posthorn';
-import { isWaitInRace } from '#internal/workflows/dropped-waits.js';
 import { RecordedRun } from './recorded-run.js';
 import { lineOf, type Plain } from './scripted-node.js';
 import { problemsOf, virtualNode } from './virtual-node.js';
@@ -17,9 +13,9 @@ const [vote, other] = [signal<number>('vote'), signal<number>('other')];
 const ask = update<number, number>('ask');
 const nothing = () => {};
 
-async function play([code, ...ends]: Case, strict: boolean): Promise<[RecordedRun, Plain]> {
+async function play([code, ...ends]: Case): Promise<[RecordedRun, Plain]> {
   const run = new RecordedRun();
-  let result = await run.deploy(workflow('flow', code), { strict });
+  let result = await run.deploy(workflow('flow', code));
   for (const step of ends) result = await run.end(step, { step });
   return [run, result];
 }
@@ -44,6 +40,7 @@ const direct: Record<string, Code> = {
   race: w => Promise.race([w.signal(vote), w.sleep(1)]), // race
   any: w => Promise.any([w.signal(vote), w.sleep(1)]), // any
   iterator: w => Promise.race(new Set<unknown>([w.signal(vote), w.sleep(1)]).values()), // iterator
+  update: w => Promise.race([w.update(ask), w.sleep(1)]), // update
 };
 
 const wrapped: Record<string, Code> = {
@@ -52,76 +49,49 @@ const wrapped: Record<string, Code> = {
   callback: w => Promise.race([w.signal(vote).then(() => 'voted'), w.sleep(1)]), // callback
   rejection: w => Promise.race([w.signal(vote).then(refuse), w.sleep(1)]), // rejection
   inner: w => Promise.race([Promise.race([w.signal(vote)]), w.sleep(1)]), // inner
-  listed: w => Promise.race([...[w.update(ask)], w.sleep(1)]), // listed
   request: w => Promise.race([w.update(ask).then(request => ({ request })), w.sleep(1)]), // request
 };
 
 const continues: Code = w => w.continueAsNew();
-const mistakes: [mark: string, when: string, ...Case][] = [
-  ...Object.entries({ ...direct, ...wrapped }).map(([mark, race]): [string, string, ...Case] => [
-    mark,
-    'the run completes',
-    ...lateMessage(race),
-  ]),
-  ...Object.entries(wrapped).map(([mark, race]): [string, string, ...Case] => [
-    mark,
-    'the run continues',
-    ...lateMessage(race, continues),
-  ]),
-  ['race', 'the code waits again', ...lateMessage(direct.race!, async w => w.signal(vote))],
-  [
-    'race',
-    'the code registers a handler',
-    ...lateMessage(direct.race!, async w => {
-      w.onSignal(vote, nothing);
-      await w.sleep(1);
-    }),
-  ],
-  ['function', 'a step has ended', ...lateMessage(wrapped.function!, w => w.step('escalate', () => w.id)), 4],
-  [
-    'update',
-    'its caller waits',
-    async w => {
-      await Promise.race([w.sleep(Math.max(1, 2)), w.update(ask, { within: '1h' })]); // update
-      await w.sleep(1);
-    },
-    1,
-    2,
-  ],
-];
+const lost = /has lost a race and has taken (signal 'vote'|update 'ask')/;
 
-for (const [mark, when, ...one] of mistakes) {
-  test(`a loser (${mark}) with a message stops a strict run when ${when}, and warns in any other`, async () => {
-    const [strict, stopped] = await play(one, true);
-    const [lenient, result] = await play(one, false);
-    assert.deepEqual([stopped.verdict, lenient.warnings.length], ['stopped', 1]);
-    assert.notEqual(result.verdict, 'stopped');
+for (const [mark, end] of [...Object.keys(direct).map(mark => [mark] as const), ['update', continues] as const]) {
+  test(`a loser (${mark}) with a message stops a run that ${end ? 'continues' : 'completes'}`, async () => {
+    const one = lateMessage(direct[mark]!, end);
     const kind = workflow('flow', one[0]);
-    const texts = [stopped.reason, lenient.warnings[0], (await strict.deploy(kind)).reason];
-    lenient.makeOld();
-    assert.equal((await lenient.deploy(kind)).verdict, result.verdict);
-    for (const text of [...texts, lenient.warnings[0]]) {
-      assert.match(text, /has lost a race and has taken (signal 'vote'|update 'ask')/);
-      assert.match(text, lineOf('races.test.ts', mark));
+    const [run, stopped] = await play(one);
+    for (const { reason } of [stopped, await run.deploy(kind)]) {
+      assert.match(reason, lost);
+      assert.match(reason, lineOf('races.test.ts', mark));
     }
+    run.makePast();
+    assert.match((await run.deploy(kind)).verdict, /done|continued/);
   });
 }
 
-for (const mark of ['function', 'callback']) {
-  for (const ends of [
-    [2, 1],
-    [2, 3, 1],
-  ]) {
-    test(`a loser (${mark}) that takes the signal of a later wait gets a warning, after steps ${ends}`, async () => {
-      const code: Code = async w => {
-        await wrapped[mark]!(w);
-        await (ends.length === 2 ? w.signal(vote) : w.sleep(1).then(() => w.signal(vote)));
-      };
-      const [run, { verdict }] = await play([code, ...ends], true);
-      assert.deepEqual([verdict, run.warnings.length], ['waiting', 1]);
-      assert.match(run.warnings[0]!, lineOf('races.test.ts', mark));
-    });
-  }
+const waitsAgain: Code = async w => w.signal(vote);
+const registers: Code = async w => {
+  w.onSignal(vote, nothing);
+  await w.sleep(1);
+};
+const listed: [mark: string, when: string, ...Case][] = [
+  ...Object.entries(wrapped).flatMap(([mark, race]): typeof listed => [
+    [mark, 'the run completes', ...lateMessage(race)],
+    [mark, 'the run continues', ...lateMessage(race, continues)],
+  ]),
+  ['race', 'the code waits again', ...lateMessage(direct.race!, waitsAgain)],
+  ['race', 'the code registers a handler', ...lateMessage(direct.race!, registers)],
+  ['function', 'the code waits again', ...lateMessage(wrapped.function!, waitsAgain)],
+  ['callback', 'a later wait is open', w => wrapped.callback!(w).then(() => waitsAgain(w)), 2, 1],
+];
+
+for (const [mark, when, ...one] of listed) {
+  test(`a loser (${mark}) with a message is listed when ${when}`, async () => {
+    const [run, { verdict }] = await play(one);
+    assert.deepEqual([verdict === 'stopped', run.warnings.length], [false, 1]);
+    assert.match(run.warnings[0]!, lost);
+    assert.match(run.warnings[0]!, lineOf('races.test.ts', mark));
+  });
 }
 
 const kept =
@@ -133,19 +103,6 @@ const kept =
     await then(w, first);
     return w.continueAsNew();
   };
-
-const stored = (use: (w: WorkflowContext, votes: number[]) => Promise<unknown>, ...ends: number[]): Case => [
-  async w => {
-    const votes: number[] = [];
-    await Promise.race([w.signal(vote).then(value => votes.push(value)), w.sleep(1)]);
-    await w.sleep(1);
-    return use(w, votes);
-  },
-  2,
-  1,
-  3,
-  ...ends,
-];
 
 const starts: Record<string, Code> = { signal: w => w.signal(vote), update: w => w.update(ask), function: nextVote };
 const correct: Record<string, Case> = {
@@ -163,11 +120,6 @@ const correct: Record<string, Case> = {
     1,
     3,
   ],
-  'returns what its loser has stored': stored(async (_, votes) => votes),
-  'sends what its loser has stored': stored(async (w, votes) => w.send('tally/1', 'add', votes)),
-  'reports what its loser has stored': stored(async (w, votes) => w.report(votes)),
-  'gives a step what its loser has stored': stored((w, votes) => w.step('store', () => votes.length), 4),
-  'sleeps as long as its loser has stored': stored((w, votes) => w.sleep(votes[0] ?? 9), 4),
   'lets its loser answer': lateMessage(w => Promise.race([w.update(ask).then(one => [one.reply(1)]), w.sleep(1)])),
   'awaits its loser together with a second wait': [
     async w => {
@@ -199,7 +151,7 @@ for (const [name, start] of Object.entries(starts)) {
 
 for (const [name, one] of Object.entries(correct)) {
   test(`code that ${name} gets no warning`, async () => {
-    const [run, { verdict, reason, unread }] = await play(one, true);
+    const [run, { verdict, reason, unread }] = await play(one);
     assert.deepEqual([reason, unread, run.worker.log], [undefined, undefined, []]);
     assert.match(verdict, /done|continued/);
   });
@@ -234,35 +186,22 @@ for (const [name, lose] of Object.entries(losers)) {
 
 test('a loser that times out has taken no signal', async () => {
   const [code] = lateMessage(w => Promise.race([w.signal(vote, { within: 2 }), w.sleep(1)]));
-  const [run] = await play([code, 2], true);
+  const [run] = await play([code, 2]);
   await run.end(undefined, { step: 1, end: 'timed_out' });
   assert.deepEqual([(await run.end()).verdict, run.worker.log], ['done', []]);
 });
 
 test('the node lists a run that has completed without the signal of a loser', async t => {
-  const kind = workflow('flow', async w => void (await losers['a later signal']!(w)));
-  const node = await virtualNode(t, [kind], { strict: false });
+  const kind = workflow('flow', async w => {
+    await Promise.race([nextVote(w), w.signal(other)]);
+    await w.sleep('1m');
+  });
+  const node = await virtualNode(t, [kind]);
   const run = await node.start(kind, '1');
   await run.signal(other, 0);
   await run.signal(vote, 1);
   await run.result({ timeout: '5m' });
   assert.match(await problemsOf(node), /has lost a race and has taken signal 'vote'/);
-});
-
-test('the source shows which waits the code cannot have kept, even if a loader has moved the columns', async t => {
-  const folder = await mkdtemp(join(tmpdir(), 'posthorn-races-'));
-  t.after(() => rm(folder, { recursive: true }));
-  const file = join(folder, 'flow.ts');
-  const lines = [
-    'const first: unknown = await Promise.race<unknown>([',
-    "  kept, w.step('a, b', () => [1, 2]), // one, two",
-    '  w.update(ask), (kept = w.signal(vote)), ...others, w.signal(vote),',
-    ']);',
-    'await Promise.race([w.signal(vote)]), await Promise.any([kept]);',
-  ];
-  await writeFile(file, lines.join('\n'));
-  const found = (line: number) => [0, 1, 2, 3, 4, 5].filter(index => isWaitInRace(`${file}:${line}:1`, index));
-  assert.deepEqual([found(1), found(5)], [[2], []]);
 });
 
 test('a race in a workflow has the same winner and the same errors as elsewhere', async () => {
@@ -284,6 +223,6 @@ test('a race in a workflow has the same winner and the same errors as elsewhere'
     await Promise.all(all.map(one => one.then(value => order.push(value))));
     return order;
   };
-  assert.deepEqual((await play([code], true))[1].body, await code());
+  assert.deepEqual((await play([code]))[1].body, await code());
   assert.deepEqual([Promise.race, Promise.any], [race, any]);
 });

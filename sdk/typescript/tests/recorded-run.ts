@@ -3,6 +3,12 @@
 import { checkRuns, type DeployReport, type Kind, type WorkerOptions } from 'posthorn';
 import { type Plain, ScriptedWorker } from './scripted-node.js';
 
+/** Of a run that has stopped, the node keeps the entries up to the last compensation. */
+function keptOf({ verdict, entries }: Plain): Plain[] {
+  if (verdict !== 'stopped') return entries;
+  return entries.slice(0, entries.findLastIndex((entry: Plain) => entry.kind === 'on_failure') + 1);
+}
+
 export class RecordedRun {
   readonly history: Plain[];
   worker!: ScriptedWorker;
@@ -19,7 +25,7 @@ export class RecordedRun {
 
   /** Replays the run in a new worker. */
   deploy(kind: Kind, options: WorkerOptions = {}): Promise<Plain> {
-    this.worker = new ScriptedWorker(kind, { strict: true, checkReplay: true, ...options });
+    this.worker = new ScriptedWorker(kind, { checkReplay: true, ...options });
     return this.#advance({ history: this.history });
   }
 
@@ -35,25 +41,32 @@ export class RecordedRun {
     return (await this.worker.task({ do: 'step', step, previous: this.#previous }))[0]!;
   }
 
-  /** Removes the fields that version 0.4 has not recorded. */
-  makeOld(): void {
-    for (const entry of this.history) for (const field of ['note', 'since', 'due', 'digest']) delete entry[field];
+  /** Makes the history one from which earlier code has gone on. */
+  makePast(): void {
+    for (const entry of this.history) delete entry.unfinished;
   }
 
-  check(kind: Kind, strict: boolean): Promise<DeployReport> {
+  /** Removes the fields that version 0.4 has not recorded. */
+  makeOld(): void {
+    for (const entry of this.history) for (const field of ['note', 'since', 'due', 'digest', 'release']) delete entry[field];
+  }
+
+  check(kind: Kind): Promise<DeployReport> {
     const entries = this.history.map(({ body, note, ...entry }) => ({
       ...entry,
       json: JSON.stringify(body),
       note: JSON.stringify(note),
     }));
     const page = { format: 1, name: `${kind.name}/1`, state: 'running', execution: '1', from: 0, entries };
-    return checkRuns([kind], { text: `${JSON.stringify(page)}\n{"exported":1}` }, { strict });
+    return checkRuns([kind], { text: `${JSON.stringify(page)}\n{"exported":1}` });
   }
 
   async #advance(fields: Plain): Promise<Plain> {
     const result = (await this.worker.task({ do: 'run', ...fields }))[0]!;
+    const known = this.history.length;
     if (fields.event) this.history.push(fields.event);
-    for (const entry of result.entries) this.history.push(entry.kind === 'run' ? entry : { ...entry, body: undefined });
+    for (const entry of keptOf(result)) this.history.push(entry.kind === 'run' ? entry : { ...entry, body: undefined });
+    if (result.verdict === 'stopped' && this.history.length > known) this.history.at(-1)!.unfinished = true;
     for (const { step, body } of result.notes ?? [])
       this.history.find(entry => entry.e !== 'started' && (entry.step ?? 0) === step)!.note = body;
     this.#previous = result.grant;

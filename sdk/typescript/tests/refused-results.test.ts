@@ -1,51 +1,55 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AttemptOptions, workflow } from 'posthorn';
-import { testNode } from 'posthorn/testing';
+import { reject, type StepError, signal, workflow } from 'posthorn';
+import { z } from 'zod';
 import { RecordedRun } from './recorded-run.js';
+import { virtualNode } from './virtual-node.js';
 
-const receipt = () => ({ created: new Date(0) });
-
-async function attempt(code: () => unknown, options: AttemptOptions = {}, strict = true) {
-  const run = new RecordedRun();
-  await run.deploy(
-    workflow('flow', w => w.step('charge', code, options)),
-    { strict },
-  );
-  return { result: await run.attempt(1), warnings: run.warnings };
+class Receipt {
+  cents = 995;
 }
 
-test('a result that only a strict service refuses stops the run, and a deploy repeats the step', async t => {
-  const keys: string[] = [];
-  const order = (result: () => unknown) =>
-    workflow('order', w =>
-      w
-        .step('charge', ({ key }) => keys.push(key) && result())
-        .then(
-          () => 'paid',
-          () => 'declined',
-        ),
-    );
-  const node = await testNode([order(receipt)], { strict: true, patience: '30s', log() {} });
-  t.after(() => node.close());
-  const run = await node.start(order(receipt), '1', {});
-  await node.advance('1h');
-  assert.match(JSON.stringify(await run.describe()), /step 1 has had its effect.* contains a Date/);
-  await node.deploy([order(() => 0)]);
-  assert.equal(await run.result(), 'paid');
-  assert.ok(keys.length > 1 && new Set(keys).size === 1);
-});
+const typed = () => ({ created: new Date(7), id: 2n ** 70n, pages: [new Uint8Array([1, 2])] });
 
-test('a result still fails its step if no service can store it, or if the step has one attempt', async () => {
-  for (const { result } of [await attempt(() => new Map()), await attempt(receipt, { attempts: 1 })])
-    assert.deepEqual([result.verdict, result.final], ['failed', true]);
+for (const restarts of [false, true]) {
+  test(`dates, big integers and bytes of a run come back as such${restarts ? ' after a restart' : ''}`, async t => {
+    const seen: unknown[] = [];
+    const schema = z.object({ at: z.date(), n: z.int().default(() => seen.length) });
+    const paid = signal('paid', schema);
+    const order = workflow('order', { signals: [paid] }, async (w, input: ReturnType<typeof typed>) => {
+      const undo = (given: unknown, { result }: { result: unknown }) => void seen.push(given, result);
+      const all = [input, w.run('typed', typed), await w.step('charge', [input], given => given, { undo })];
+      const payment = await w.signal(paid);
+      await w.sleep('1h');
+      await w.step('see', [all, payment], (one, other) => void seen.push(...one, other));
+      throw reject('on purpose');
+    });
+    const node = await virtualNode(t, [order], { checkReplay: false });
+    const run = await node.start(order, '1', typed());
+    await run.signal(paid, { at: new Date(9) });
+    if (restarts) await node.killWorker();
+    await assert.rejects(run.result({ timeout: '2h' }), /on purpose/);
+    assert.deepEqual(seen, [typed(), typed(), typed(), { at: new Date(9), n: 0 }, typed(), typed()]);
+  });
+}
+
+test('a refused result fails its step, and its effect is undone and never repeated', async t => {
+  const effects: string[] = [];
+  const order = workflow('order', w =>
+    w.step('charge', () => effects.push('charge') && new Receipt(), { undo: () => void effects.push('refund') }),
+  );
+  const node = await virtualNode(t, [order]);
+  const run = await node.start(order, '1', {});
+  await node.killWorker();
+  await assert.rejects(run.result(), (error: StepError) => /cannot be stored.*Receipt/.test(error.message));
+  assert.deepEqual(effects, ['charge', 'refund']);
 });
 
 test('the result of a compensation is not refused', async () => {
   const run = new RecordedRun();
   await run.deploy(
     workflow('flow', async w => {
-      w.onFailure('refund', receipt);
+      w.onFailure('refund', () => new Receipt());
       await w.sleep(1);
     }),
   );
@@ -53,9 +57,26 @@ test('the result of a compensation is not refused', async () => {
 });
 
 test('a result may be an array that has only `undefined`', async () => {
-  for (const strict of [true, false]) {
-    const { result, warnings } = await attempt(() => [undefined, undefined], {}, strict);
-    assert.deepEqual([result.body, warnings], [[null, null], []]);
-  }
-  assert.equal((await attempt(() => [undefined, 1])).result.verdict, 'stopped');
+  const run = new RecordedRun();
+  await run.deploy(workflow('flow', w => w.step('charge', () => [undefined, undefined])));
+  assert.deepEqual((await run.attempt(1)).body, [null, null]);
+});
+
+test('a refused message stops the run even if the code catches that, and is converted in the past', async () => {
+  const sending = (message: () => object) =>
+    workflow('flow', async w => {
+      await w.sleep(1);
+      try {
+        w.send('books/1', 'add', message());
+      } catch {}
+      await w.sleep(1);
+    });
+  const [plain, refused] = [sending(() => ({ cents: 995 })), sending(() => new Receipt())];
+  const [young, old] = [new RecordedRun(), new RecordedRun()];
+  await young.deploy(refused);
+  for (const { reason } of [await young.end(), await young.deploy(refused)]) assert.match(reason, /Receipt/);
+  await old.deploy(plain);
+  await old.end();
+  await old.deploy(refused);
+  assert.equal((await old.end()).verdict, 'done');
 });

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Step, signal, type UpdateRequest, update, type WorkflowContext, workflow } from 'posthorn';
+import { releaseHash } from '#internal/worker/release.js';
 import { z } from 'zod';
 import { type Plain, ScriptedWorker } from './scripted-node.js';
 
@@ -13,12 +14,12 @@ type Operation = [string, ...any[]];
 interface Release {
   program: Operation[];
   revisions?: Record<string, number>;
+  release?: number;
 }
 
 interface Vector extends Release {
   name: string;
   format?: string;
-  strict?: boolean;
   oldNode?: boolean;
   history?: Plain[];
   tasks: Plain[];
@@ -57,6 +58,7 @@ class Interpreter {
     else if (verb === 'run') outputs.push(w.run(first, () => second as number));
     else if (verb === 'version') outputs.push(w.version(first, second));
     else if (verb === 'now') outputs.push(w.now());
+    else if (verb === 'onFailure') w.onFailure(first, [second], () => {});
     else if (verb === 'onCancel') w.onCancel(() => this.run(first));
     else throw new Error(verb === 'throw' ? 'a bug' : `unknown operation '${verb}'`);
     return undefined;
@@ -69,6 +71,7 @@ class Interpreter {
     if (kind === 'until') return this.w.sleepUntil(first);
     if (kind === 'signal') return this.w.signal(signals[first as 'a' | 'b'], { within: second });
     if (kind === 'update') return this.w.update(change);
+    if (kind === 'function') return this.w.step(first, [second], () => {});
     assert.equal(kind, 'call');
     return this.w.activity(first, 'a', second);
   }
@@ -79,13 +82,13 @@ class Interpreter {
   }
 }
 
-function workerOf({ program, revisions }: Release, strict: boolean): ScriptedWorker {
+function workerOf({ program, revisions }: Release, release: number): ScriptedWorker {
   const kind = workflow('flow', { revisions }, async w => {
     const interpreter = new Interpreter(w);
     await interpreter.run(program);
     return interpreter.outputs;
   });
-  return new ScriptedWorker(kind, { strict });
+  return new ScriptedWorker(kind, { release: String(release) });
 }
 
 function compared(entry: Plain): Plain {
@@ -100,14 +103,15 @@ function check(result: Plain, task: Plain, known: number): void {
   assert.ok(reason.includes(task.reason ?? ''), reason);
   assert.deepEqual([matched, since], [task.matched ?? known, task.event?.since]);
   if (verdict === 'done') assert.deepEqual(body, task.body);
-  if (task.notes) assert.deepEqual(notes, task.notes);
+  const sharedFields = ({ step, body: { exact, ...body } }: Plain) => ({ step, body });
+  if (task.notes) assert.deepEqual(notes.map(sharedFields), task.notes);
 }
 
 /** Appends the event and the result, as the node does. */
 function record(history: Plain[], event: Plain | undefined, result: Plain, isOldNode: boolean): void {
   if (event) history.push({ ...event });
   for (const entry of result.entries) {
-    const dropped = isOldNode ? { due: undefined, digest: undefined, revision: undefined } : {};
+    const dropped = isOldNode ? { due: undefined, digest: undefined, release: undefined, revision: undefined } : {};
     history.push({ ...entry, ...dropped, body: ['run', 'version'].includes(entry.kind) ? entry.body : undefined });
   }
   for (const { step, body } of isOldNode ? [] : (result.notes ?? []))
@@ -115,14 +119,15 @@ function record(history: Plain[], event: Plain | undefined, result: Plain, isOld
 }
 
 async function play(vector: Vector, alwaysReplays: boolean): Promise<void> {
-  const { strict = true, oldNode = false } = vector;
+  const { oldNode = false } = vector;
   const history: Plain[] = structuredClone(vector.history ?? [{ e: 'begun', at: 1000 }]);
   history[0]!.body = {};
-  let worker = workerOf(vector, strict);
+  for (const entry of history) entry.release &&= releaseHash(String(entry.release));
+  let worker = workerOf(vector, vector.release ?? 1);
   let previous: string | undefined;
   for (const task of vector.tasks) {
     const { deploy, event } = task;
-    if (deploy) worker = workerOf(deploy, strict);
+    if (deploy) worker = workerOf(deploy, deploy.release ?? 2);
     const now = task.now ?? (event ?? history.findLast(entry => entry.at)).at;
     const source = alwaysReplays || deploy || !previous ? { history } : { previous };
     const [result] = await worker.task({ do: 'run', now, event, ...source });

@@ -134,7 +134,7 @@ test('a replay in pages gets the recorded values, order and times', async () => 
   });
   await run.start();
   const { body } = await run.end(5, { body: 'b', at: 5000 });
-  assert.deepEqual([body[0], body[1], body[4]], ['b', 5000, 'string']);
+  assert.deepEqual([body[0], body[1], body[4]], ['b', 5000, 'object']);
   const page = () => ({ history: run.history.splice(0, 2), more: run.history.length > 0 });
   assert.deepEqual((await run.task({ do: 'run', ...page() }, page))[0]!.body, body);
 });
@@ -354,12 +354,12 @@ test('an exception stops the run, and keeps the compensations before it', async 
   assert.match(result.reason, line('throws'));
 });
 
-test('steps after continueAsNew are ignored', async () => {
+test('a step after continueAsNew stops the run', async () => {
   const result = await new ScriptedRun(async w => {
     void w.continueAsNew({ round: 2 });
     w.send('queue', 'late');
   }).start();
-  assert.deepEqual([result.verdict, result.body, result.entries], ['continued', { round: 2 }, []]);
+  assert.deepEqual([result.verdict, result.entries], ['stopped', []]);
 });
 
 test('an await of something else stops the run, and names its line', async () => {

@@ -16,7 +16,7 @@ let lastId = 0;
 
 async function nodeWith(t: TestContext, kinds: Kind[]): Promise<TestNode> {
   // The replay check would replace the cached executions, which are to be compared with replays.
-  const node = await testNode(kinds, { strict: true, checkReplay: false, log() {} });
+  const node = await testNode(kinds, { checkReplay: false, log() {} });
   t.after(() => node.close());
   clock.sleep = time => node.sleep(time);
   return node;
@@ -47,12 +47,15 @@ async function checkFaults(t: TestContext, hasOutage: boolean, more: fc.Paramete
 /** Returns whether the run has stopped. */
 async function playChange(node: TestNode, { before, after, messages }: Change): Promise<boolean> {
   const [first, second] = [billOf(before), billOf(after)];
-  await node.deploy([first]);
+  // Another release may change what past steps were given.
+  const release = String(++lastId);
+  await node.deploy([first], { release });
   const run = await node.start(first, String(++lastId), {});
   for (const message of messages) await run.signal(used, message);
   const past = (await run.progress()) ?? [];
-  const { passed } = await checkRuns([second], { text: await run.export() }, { strict: true });
-  await node.deploy([second]);
+  const report = await checkRuns([second], { text: await run.export() });
+  const passed = report.passed && !report.warnings.some(({ reason }) => reason.includes('other data'));
+  await node.deploy([second], before.factor === after.factor ? {} : { release });
   await run.signal(done);
   const { state, problem } = await run.describe();
   assert.equal(state === 'completed', passed, `the check is wrong: ${problem}`);
@@ -86,7 +89,7 @@ test('a run has the same result with evictions and restarts', t => checkFaults(t
 
 test('a run has the same result with an absent worker, if its deadlines were set before', t => checkFaults(t, true));
 
-test('after a change of a schema or of past steps, a strict run has the same past or stops', async t => {
+test('after a change of a schema or of past steps, a run has the same past or stops', async t => {
   assert.equal((await checkChanges(t, { numRuns: 2 * parameters.numRuns })).size, 2);
 });
 

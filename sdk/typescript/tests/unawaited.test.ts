@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reject, signal, update, type WorkflowContext, workflow } from 'posthorn';
+import type { TestNode } from 'posthorn/testing';
 import { Pending } from '#internal/pending.js';
 import { RecordedRun } from './recorded-run.js';
 import { lineOf, type Plain } from './scripted-node.js';
+import { virtualNode } from './virtual-node.js';
 
 type Code = (w: WorkflowContext) => Promise<unknown>;
 /** The steps that end, in this order. A negative number fails its step. */
@@ -15,9 +16,9 @@ const used = signal<{ usage: { secret: number } }>('used');
 const ask = update('ask');
 const nothing = () => {};
 
-async function play([code, ...ends]: Case, strict: boolean): Promise<[RecordedRun, Plain]> {
+async function play([code, ...ends]: Case): Promise<[RecordedRun, Plain]> {
   const run = new RecordedRun();
-  let result = await run.deploy(workflow('flow', code), { strict });
+  let result = await run.deploy(workflow('flow', code));
   for (const step of ends) result = await run.end({}, { step: Math.abs(step), end: step < 0 ? 'failed' : 'done' });
   return [run, result];
 }
@@ -53,14 +54,23 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
   ],
   [
     'forgotten',
-    /ends without awaiting function 'mail'/,
+    /ends without reading the failure of function 'mail'/,
     async w => {
       w.step('mail', nothing); // forgotten
     },
+    -1,
+  ],
+  [
+    'caught',
+    /has send 'note' after it has returned/,
+    async w => {
+      w.step('mail', nothing).catch(() => w.send('log/1', 'note', {})); // caught
+    },
+    -1,
   ],
   [
     'ended',
-    /ends without awaiting call 'mail'/,
+    /ends without reading the failure of call 'mail'/,
     async w => {
       w.activity('mail', 'call', {}); // ended
       await w.sleep(1);
@@ -71,7 +81,7 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
   ],
   [
     'each',
-    /ends before ask 'take' can run/,
+    /ends before ask 'take' has ended/,
     async w => {
       await w.sleep(1);
       ['secret'].forEach(async id => void (await w.call(`stock/${id}`, 'take', {}))); // each
@@ -80,7 +90,7 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
   ],
   [
     'helper',
-    /ends before function 'charge' can run/,
+    /ends before function 'charge' has ended/,
     async w => {
       charge(w).catch(nothing);
     },
@@ -134,28 +144,24 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
   ],
   [
     'after',
-    /ends without awaiting function 'mail'/,
+    /ends without reading the failure of function 'mail'/,
     async w => {
       await w.step('a', nothing).catch(nothing);
       w.step('mail', nothing); // after
     },
     -1,
+    -2,
   ],
   [
-    'dropped',
-    /does not await sleep/,
+    'later',
+    /ends before function 'refund' has ended/,
     async w => {
-      w.sleep('14d'); // dropped
-      await w.step('pay', nothing);
+      await Promise.race([w.step('a', nothing), w.sleep(1)]);
+      ['secret'].forEach(async () => void (await w.step('refund', nothing))); // later
+      await Promise.all([w.sleep(1)]);
     },
     2,
-  ],
-  [
-    'unheard',
-    /does not await signal 'used'/,
-    async w => {
-      if (w.id) w.signal(used); // unheard
-    },
+    4,
   ],
   [
     'rejection',
@@ -170,24 +176,18 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
 ];
 
 for (const [mark, reason, ...one] of mistakes) {
-  test(`code that ${reason.source} (${mark}) stops a strict run, and warns in any other`, async () => {
+  test(`code that ${reason.source} (${mark}) stops its run, but not in the past`, async () => {
     const kind = workflow('flow', one[0]);
-    const [strict, stopped] = await play(one, true);
+    const [run, stopped] = await play(one);
     assert.equal(stopped.verdict, 'stopped');
-    const [lenient, result] = await play(one, false);
-    assert.notEqual(result.verdict, 'stopped');
-    assert.equal(lenient.warnings.length, 1);
-    const [warning] = lenient.warnings;
-    assert.doesNotMatch(warning!, /secret/);
-    const again = await strict.deploy(kind);
-    const [failed, passed] = [await lenient.check(kind, true), await lenient.check(kind, false)];
-    lenient.makeOld();
-    assert.equal((await lenient.deploy(kind)).verdict, result.verdict);
-    const texts = [stopped.reason, again.reason, failed.stopping[0]?.reason, passed.warnings[0]?.reason];
-    for (const text of [...texts, warning, lenient.warnings[0]]) {
+    for (const text of [stopped.reason, (await run.deploy(kind)).reason, (await run.check(kind)).stopping[0]?.reason]) {
       assert.match(text, reason);
       assert.match(text, lineOf('unawaited.test.ts', mark));
     }
+    if (run.history.length === 1) return;
+    run.makePast();
+    assert.notEqual((await run.deploy(kind)).verdict, 'stopped');
+    assert.deepEqual([(await run.check(kind)).passed, run.warnings], [true, []]);
   });
 }
 
@@ -354,6 +354,27 @@ const correct: Record<string, Case> = {
     },
     -4,
     -1,
+    -2,
+  ],
+  'does not await a step that succeeds': [async w => void w.step('a', nothing), 1],
+  'only catches the failure of a step': [async w => void w.step('a', nothing).catch(nothing), -1],
+  'leaves a loser that has started its second step': [
+    async w => {
+      await Promise.race([charge(w).then(() => charge(w)), w.sleep(1)]);
+      await w.sleep(2);
+    },
+    2,
+    1,
+    3,
+  ],
+  'leaves a branch of a failed all that has started its second step': [
+    async w => {
+      await Promise.all([charge(w).then(() => charge(w)), charge(w)]).catch(nothing);
+      await w.sleep(1);
+    },
+    -2,
+    1,
+    3,
   ],
   'starts a timer that it does not await': [
     async w => {
@@ -377,73 +398,76 @@ const correct: Record<string, Case> = {
 
 for (const [name, one] of Object.entries(correct)) {
   test(`code that ${name} is not refused`, async () => {
-    const [run, { verdict, reason }] = await play(one, true);
+    const [run, { verdict, reason }] = await play(one);
     assert.deepEqual([verdict, reason, run.worker.log], ['done', undefined, []]);
   });
 }
 
-const raced: Record<string, (w: WorkflowContext) => Promise<unknown>> = {
-  'raced signal': w => Promise.race([w.signal(used), w.sleep(1)]), // raced signal
-  'raced update': w => Promise.any([w.update(ask), w.sleep(1)]), // raced update
-};
-
-for (const [mark, round] of Object.entries(raced)) {
-  test(`code that waits again for a ${mark} gets a warning, and goes on`, async () => {
-    const [run, { verdict }] = await play([w => round(w).then(() => round(w)), 2, 4], true);
-    assert.deepEqual([verdict, run.warnings.length], ['done', 1]);
-    assert.match(run.warnings[0]!, /a race has left an earlier wait open/);
-    assert.match(run.warnings[0]!, lineOf('unawaited.test.ts', mark));
+for (const verdict of ['done', 'continued']) {
+  test(`a run is ${verdict} only after its unawaited step, and takes no signal until then`, async () => {
+    const code: Code = async w => {
+      w.onSignal(used, nothing);
+      void w.step('mail', () => 'sent');
+      void w.sleep(1).then(() => w.report('resumed'));
+      return verdict === 'done' ? 7 : w.continueAsNew(7);
+    };
+    const [run, first] = await play([code]);
+    assert.deepEqual([first.verdict, first.entries.at(-1)], ['waiting', { e: 'ended', step: 1, end: 'withdrawn' }]);
+    assert.equal((await run.attempt(2)).body, 'sent');
+    const woken = await run.end(undefined, { step: 3 });
+    assert.deepEqual([woken.verdict, woken.progress], ['waiting', undefined]);
+    const again = await run.deploy(workflow('flow', code));
+    assert.deepEqual([again.verdict, again.entries], ['waiting', []]);
+    const last = await run.end('sent', { step: 2 });
+    assert.deepEqual([last.verdict, last.body], [verdict, 7]);
   });
 }
+
+test('a run that waits for an unawaited step keeps its signals, and can be cancelled', async t => {
+  const undone: string[] = [];
+  const kind = workflow('flow', { signals: [used] }, async (w, isNew: boolean) => {
+    if (isNew) return (await w.signal(used)).usage.secret;
+    w.onCancel(() => undone.push('clean-up'));
+    w.onSignal(used, nothing);
+    void w.step('mail', ({ signal }) => node.sleep('1m', signal), { undo: () => void undone.push(w.id) });
+    return w.continueAsNew(true);
+  });
+  const node: TestNode = await virtualNode(t, [kind]);
+  const [run, cancelled] = [await node.start(kind, '1', false), await node.start(kind, '2', false)];
+  await run.signal(used, { usage: { secret: 5 } });
+  await cancelled.cancel();
+  assert.equal(await run.result({ timeout: '5m' }), 5);
+  await assert.rejects(cancelled.result(), /cancelled/);
+  assert.deepEqual([undone, await node.problems()], [['2'], []]);
+});
 
 test('a run that fails need not await its other steps', async () => {
   const code: Code = async w => {
     for (const step of [w.step('a', nothing), w.step('b', nothing)]) await step;
   };
-  assert.equal((await play([code, -1], true))[1].verdict, 'failed');
+  assert.equal((await play([code, -1]))[1].verdict, 'failed');
 });
 
 test('a `Promise.any` whose steps have all failed fails the run, unless one has a bug', async () => {
-  const [, failed] = await play([w => Promise.any([charge(w), w.step('b', nothing)]), -2, -1], true);
+  const [, failed] = await play([w => Promise.any([charge(w), w.step('b', nothing)]), -2, -1]);
   assert.deepEqual([failed.verdict, failed.reason], ['failed', "function 'charge' has failed"]);
-  assert.equal((await play([w => Promise.any([charge(w), fail()]), -1], true))[1].verdict, 'stopped');
+  assert.equal((await play([w => Promise.any([charge(w), fail()]), -1]))[1].verdict, 'stopped');
 });
 
-const foreign: Record<string, () => Promise<unknown>> = {
-  'a timer': () => delay(100),
-  'a timer of its own': () => new Promise(resolve => setTimeout(resolve, 100)),
-  'a file': () => readFile(new URL(import.meta.url)),
-  'several timers': () => Promise.all([delay(100), (async () => void (await delay(100)))()]),
-};
-
-for (const [name, start] of Object.entries(foreign)) {
-  test(`code that awaits ${name} stops its run, although a wait is open`, async () => {
-    const code: Code = async w => {
-      w.onUpdate(ask, nothing); // handler
-      await w.sleep(1);
-      await start(); // foreign
-    };
-    const [, { verdict, reason }] = await play([code, 2], false);
-    assert.equal(verdict, 'stopped');
-    assert.match(reason, lineOf('unawaited.test.ts', 'foreign'));
-    assert.doesNotMatch(reason, lineOf('unawaited.test.ts', 'handler'));
-  });
-}
-
-test('code that resumes from something unknown while a wait is open gets a warning', async () => {
+test('code that resumes from something unknown while a wait is open is listed, and stops', async () => {
   const gate = new Pending();
   const code: Code = async w => {
     w.onUpdate(ask, nothing);
     await gate.promise;
   };
-  const [run] = await play([code], true);
+  const [run] = await play([code]);
   gate.resolve();
   await new Promise(setImmediate);
   assert.match(run.warnings.join(), /a run cannot go on/);
   assert.equal((await run.end({})).verdict, 'stopped');
 });
 
-test('clean-up code that does not await a step stops a strict run', async () => {
+test('a run waits for a step that its clean-up code does not await', async () => {
   const kind = workflow('flow', async w => {
     w.onCancel(() => {
       w.step('notify', nothing); // clean-up
@@ -452,8 +476,9 @@ test('clean-up code that does not await a step stops a strict run', async () => 
   });
   const run = new RecordedRun();
   await run.deploy(kind);
-  run.history.push({ e: 'ended', step: 1, at: 1000, end: 'done', reason: 'no' });
-  const { verdict, reason } = await run.deploy(kind);
+  run.history.push({ e: 'ended', step: 1, at: 1000, end: 'done', reason: 'no', unfinished: true });
+  assert.equal((await run.deploy(kind)).verdict, 'waiting');
+  const { verdict, reason } = await run.end(undefined, { end: 'failed' });
   assert.equal(verdict, 'stopped');
   assert.match(reason, lineOf('unawaited.test.ts', 'clean-up'));
 });

@@ -31,6 +31,10 @@ export class ChangedSteps {
     private readonly release: number,
   ) {
     this.#ended = new Set(entries.filter(({ e }) => e === 'ended').map(({ step }) => step));
+    // A cancellation ends all steps before it, and the history lacks their withdrawals.
+    const cleanUp = entries.find(({ kind }) => kind === 'on_cancel')?.step;
+    const cancellation = entries.findIndex(({ e, step }) => e === 'ended' && step === cleanUp);
+    for (const { step } of entries.slice(0, Math.max(cancellation, 0))) this.#ended.add(step);
   }
 
   /** Adds a start to which the code gives this digest. Returns `undefined` if the run can go on. */
