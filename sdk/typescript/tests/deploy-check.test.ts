@@ -130,16 +130,19 @@ test('`posthorn check` fails for a field that the code ignores', async t => {
   const invoice = workflow('invoice', { input: schema }, w => w.signal(go));
   const node = await nodeWith(t, invoice);
   const input = await (await node.start(invoice, '1', { discount: 4 })).export();
-    const file = fileURLToPath(new URL('./checked.mjs', import.meta.url));
-    writeFileSync(
-      file,
-      `import { serve, signal, workflow } from 'posthorn';
+  const file = fileURLToPath(new URL('./checked.mjs', import.meta.url));
+  writeFileSync(
+    file,
+    `import { serve, signal, workflow } from 'posthorn';
       import { z } from 'zod';
       const go = signal('go');
       await serve('shop', [workflow('invoice', { input: z.object({}) }, w => w.signal(go))]);`,
-    );
-    const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-    const { status, stdout, stderr } = spawnSync(process.execPath, [main, 'check', '--runs', '-', file], { input, encoding: 'utf8' });
+  );
+  const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
+  const { status, stdout, stderr } = spawnSync(process.execPath, [main, 'check', '--runs', '-', file], {
+    input,
+    encoding: 'utf8',
+  });
   assert.equal(status, 1, stderr);
   assert.match(stdout, /invoice\/1 would stop: .* ignores the field 'discount'/);
 });

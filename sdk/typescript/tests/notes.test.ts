@@ -35,7 +35,11 @@ test('a note says how each message was read, and has the value only if that diff
   const { run } = await runWith(schema, { currency: 'USD', cents: 1 }, { cents: 'x' }, { cents: 2, by: 'ann' });
   assert.deepEqual(
     run.history.slice(1).flatMap(entry => entry.note ?? []),
-    [{ exact: true, as: 'taken' }, { as: 'skipped' }, { exact: true, as: 'taken', value: { cents: 2, currency: 'EUR' }, ignored: ['by'] }],
+    [
+      { exact: true, as: 'taken' },
+      { as: 'skipped' },
+      { exact: true, as: 'taken', value: { cents: 2, currency: 'EUR' }, ignored: ['by'] },
+    ],
   );
 });
 
@@ -101,11 +105,11 @@ test('a taken signal stops the run if the schema rejects it or changes it', asyn
     [cents.extend({ unit: z.enum(['b']).default('b') }), /another value for the field 'unit'/],
     [z.object({ unit, cents: z.int().transform(value => value * 2) }), /another value for the field 'cents'/],
   ] as const) {
-      const result = await run.deploy(collector(schema));
-      assert.deepEqual([result.verdict, result.matched, result.entries], ['stopped', 3, []]);
-      assert.match(result.reason, reason);
-      assert.match(result.reason, /notes\.test\.ts:\d+/);
-      assert.match((await run.check(collector(schema))).stopping[0]!.reason, reason);
+    const result = await run.deploy(collector(schema));
+    assert.deepEqual([result.verdict, result.matched, result.entries], ['stopped', 3, []]);
+    assert.match(result.reason, reason);
+    assert.match(result.reason, /notes\.test\.ts:\d+/);
+    assert.match((await run.check(collector(schema))).stopping[0]!.reason, reason);
   }
 });
 
@@ -131,7 +135,7 @@ test('a run goes on without a new required field until it reads that, and the ch
   }
 });
 
-test('a field that the code now ignores, or now gets, stops the run, unless version 0.5.0 has taken it', async () => {
+test('a field that the code now ignores, or now gets, stops the run, unless version 0.5.0 has begun it', async () => {
   const { run } = await runWith(cents.extend({ discount: z.int() }), { cents: 9, discount: 4, by: 'secret' });
   for (const [schema, reason] of [
     [cents.extend({ rebate: z.int().default(0) }), /now ignores the field 'discount'/],
@@ -140,10 +144,10 @@ test('a field that the code now ignores, or now gets, stops the run, unless vers
     const kind = collector(schema);
     assert.match((await run.deploy(kind)).reason, reason);
     assert.match((await run.check(kind)).stopping[0]!.reason, reason);
-    const { note } = run.history.findLast(entry => entry.note)!;
+    const { note } = run.history[0]!;
     delete note.exact;
     assert.equal((await run.deploy(kind)).verdict, 'waiting');
-    assert.match((await run.check(kind)).stopping[0]!.reason, reason);
+    assert.match((await run.check(kind)).warnings[0]!.reason, reason);
     note.exact = true;
   }
 });

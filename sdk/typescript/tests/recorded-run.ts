@@ -48,7 +48,8 @@ export class RecordedRun {
 
   /** Removes the fields that version 0.4 has not recorded. */
   makeOld(): void {
-    for (const entry of this.history) for (const field of ['note', 'since', 'due', 'digest', 'release']) delete entry[field];
+    for (const entry of this.history)
+      for (const field of ['note', 'since', 'due', 'digest', 'release']) delete entry[field];
   }
 
   check(kind: Kind): Promise<DeployReport> {

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Step, signal, type UpdateRequest, update, type WorkflowContext, workflow } from 'posthorn';
-import { releaseHash } from '#internal/worker/release.js';
 import { z } from 'zod';
 import { type Plain, ScriptedWorker } from './scripted-node.js';
 
@@ -122,7 +121,7 @@ async function play(vector: Vector, alwaysReplays: boolean): Promise<void> {
   const { oldNode = false } = vector;
   const history: Plain[] = structuredClone(vector.history ?? [{ e: 'begun', at: 1000 }]);
   history[0]!.body = {};
-  for (const entry of history) entry.release &&= releaseHash(String(entry.release));
+  for (const entry of history) entry.release &&= workerOf(vector, entry.release).worker.service.releaseHash;
   let worker = workerOf(vector, vector.release ?? 1);
   let previous: string | undefined;
   for (const task of vector.tasks) {

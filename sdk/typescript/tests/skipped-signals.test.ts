@@ -19,32 +19,32 @@ function release(schema: z.ZodType<{ how: string }>) {
   });
 }
 
-  test('both releases list a signal that only the new one can read', async t => {
-    const [old, next] = [release(narrow), release(wide)];
-    const node = await virtualNode(t, [old]);
-    const run = await node.start(old, '1');
-    await node.deploy([next], { keepOld: true });
-    await run.signal(signal('pay', wide), { how: 'cash' });
-    const problems = await node.problems();
-    assert.deepEqual(
-      problems.map(({ kind }) => kind),
-      ['unread_signal'],
-    );
-    assert.match(problems[0]!.reason, /'order\/1', its code has skipped the signal 'pay': invalid signal: how/);
+test('both releases list a signal that only the new one can read', async t => {
+  const [old, next] = [release(narrow), release(wide)];
+  const node = await virtualNode(t, [old]);
+  const run = await node.start(old, '1');
+  await node.deploy([next], { keepOld: true });
+  await run.signal(signal('pay', wide), { how: 'cash' });
+  const problems = await node.problems();
+  assert.deepEqual(
+    problems.map(({ kind }) => kind),
+    ['unread_signal'],
+  );
+  assert.match(problems[0]!.reason, /'order\/1', its code has skipped the signal 'pay': invalid signal: how/);
 
-    const [before, after] = [await checkRuns([old], node), await checkRuns([next], node)];
-    assert.deepEqual([before.warnings, after.stopping], [[], []]);
-    assert.match(after.warnings[0]!.reason, /earlier code has skipped the signal 'pay'/);
+  const [before, after] = [await checkRuns([old], node), await checkRuns([next], node)];
+  assert.deepEqual([before.warnings, after.stopping], [[], []]);
+  assert.match(after.warnings[0]!.reason, /earlier code has skipped the signal 'pay'/);
 
-    await node.deploy([next]);
-    await node.advance('2h');
-    assert.match(
-      await problemsOf(node),
-      /'order\/1', earlier code has skipped the signal 'pay', which this code can read/,
-    );
-    await run.signal(pay, { how: 'cash' });
-    assert.equal(await run.result(), 'cash');
-  });
+  await node.deploy([next]);
+  await node.advance('2h');
+  assert.match(
+    await problemsOf(node),
+    /'order\/1', earlier code has skipped the signal 'pay', which this code can read/,
+  );
+  await run.signal(pay, { how: 'cash' });
+  assert.equal(await run.result(), 'cash');
+});
 
 test('a worker lists the skipped signals of up to 8 runs', async t => {
   const kind = release(narrow);

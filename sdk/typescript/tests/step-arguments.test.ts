@@ -11,7 +11,11 @@ test('each attempt and each undo gets its own copy of the arguments from the sta
   const seen: string[] = [];
   const flow = workflow('flow', async w => {
     const letter = { to: ['ann'] };
-    w.onFailure('recall', [letter, 7], ({ to }, count, { attempts }) => void seen.push(`recall ${to} ${count + attempts}`));
+    w.onFailure(
+      'recall',
+      [letter, 7],
+      ({ to }, count, { attempts }) => void seen.push(`recall ${to} ${count + attempts}`),
+    );
     const step = w.step(
       'mail',
       [letter],

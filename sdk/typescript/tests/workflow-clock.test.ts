@@ -4,10 +4,11 @@ import { type Hook, type WorkflowContext, workflow } from 'posthorn';
 import { RecordedRun } from './recorded-run.js';
 
 const NativeDate = Date;
+const timeOf = (date: Date) => date.getTime();
 const isReal = (time: number) => time > 1e12;
 
 test('`Date` gives the time of the run, also in a replay and in a predicate', async () => {
-  const read = () => [Date.now(), new Date().getTime(), Date.parse(Date())];
+  const read = () => [Date.now(), timeOf(new Date()), Date.parse(Date())];
   const flow = workflow('flow', async w => {
     const before = read();
     await w.sleep(1);
@@ -59,7 +60,7 @@ test('steps, `w.run`, the log and hooks get the real time', async () => {
 test('fake timers stay in force outside of the workflow', async t => {
   t.mock.timers.enable({ apis: ['Date'], now: 77 });
   const fake = Date;
-  const flow = workflow('flow', async w => [Date.now(), +new Date(), w.run('time', () => Date.now())]);
+  const flow = workflow('flow', async w => [Date.now(), timeOf(new Date()), w.run('time', () => Date.now())]);
   assert.deepEqual((await new RecordedRun().deploy(flow)).body, [1000, 1000, 77]);
   assert.deepEqual([Date, Date.now()], [fake, 77]);
 });

@@ -1,12 +1,11 @@
 import { createReadStream } from 'node:fs';
-import { checkNoOthers } from '../arguments.js';
+import { checkNoOthers, checkStrictOption } from '../arguments.js';
 import type { Client } from '../client/client.js';
 import { checkCode } from '../code-check/check-code.js';
 import { type HookOptions, Hooks } from '../hooks.js';
 import type { Kind } from '../kind.js';
 import { logToStderr } from '../log.js';
 import { ownKind } from '../own-kind.js';
-import { isStrict } from '../strict.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { type ExportedRun, isOpen, readExport } from './exported-runs.js';
 import { openRuns } from './open-runs.js';
@@ -17,7 +16,7 @@ import { DeployReport, oneLine, type VersionUse } from './report.js';
 export type RunSource = Client | { file: string } | { text: string };
 
 export interface CheckOptions extends HookOptions {
-  /** Checks the code as a strict service, and fails for each warning about it. Default: true if `POSTHORN_STRICT` is 1. */
+  /** Every service is strict, so this does nothing. `false` is an error. */
   strict?: boolean;
 }
 
@@ -35,7 +34,8 @@ export async function checkRuns(
 ): Promise<DeployReport> {
   const { strict, hooks, ...others } = options;
   checkNoOthers(others, 'checkRuns');
-  const checker = new Checker(kinds, isStrict({ strict }), Hooks.of(options, logToStderr));
+  checkStrictOption(strict);
+  const checker = new Checker(kinds, Hooks.of(options, logToStderr));
   try {
     if (checker.workflows.size === 0) throw new Error('the code has no workflow to check');
     const runs = 'search' in source ? openRuns(source, checker.workflows.keys()) : readExport(linesOf(source));
@@ -72,7 +72,6 @@ class Checker {
 
   constructor(
     kinds: readonly Kind[],
-    private readonly strict: boolean,
     private readonly hooks: Hooks | undefined,
   ) {
     for (const kind of kinds.map(ownKind)) if (kind instanceof WorkflowKind) this.workflows.set(kind.name, kind);
@@ -87,13 +86,12 @@ class Checker {
     if (!workflow) return skip(`the code has no workflow '${kind}'`);
     if (typeof run.entries[0]?.json !== 'string')
       return skip('it is a run of a C++ program: check it with that program');
-    const { stopReason, warnings, skips, versions } = await checkReplay(workflow, run, this.strict, this.hooks);
+    const { stopReason, warnings, versions } = await checkReplay(workflow, run, this.hooks);
     if (isOpen(run)) for (const [change, version] of versions) this.#count(kind, change, version);
     const findingOf = (reason: string) => ({ run: run.name, reason: oneLine(reason) });
-    const reason = stopReason ?? (this.strict ? warnings[0] : undefined);
-    if (reason !== undefined) return void this.#report.stopping.push(findingOf(reason));
+    if (stopReason !== undefined) return void this.#report.stopping.push(findingOf(stopReason));
     this.#report.passedCount++;
-    this.#report.warnings.push(...[...warnings, ...skips].map(findingOf));
+    this.#report.warnings.push(...warnings.map(findingOf));
   }
 
   finish(failure?: string): DeployReport {

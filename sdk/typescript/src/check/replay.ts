@@ -1,6 +1,5 @@
 import { realEnvironment } from '../environment.js';
 import type { Hooks } from '../hooks.js';
-import { withLine } from '../source-lines.js';
 import type { TaskHost } from '../worker/task.js';
 import { diagnose, isSuspect } from '../workflows/diagnosis.js';
 import { Execution, type Program } from '../workflows/execution.js';
@@ -9,9 +8,8 @@ import { type ExportedEntry, type History, isOpen } from './exported-runs.js';
 
 export interface Verdict {
   stopReason: string | undefined;
+  /** These stop no run. */
   warnings: string[];
-  /** These describe the run's past, and stop no run. */
-  skips: string[];
   /** The number that the run has for each guard. */
   versions: Map<string, number>;
 }
@@ -19,11 +17,14 @@ export interface Verdict {
 const warningsMax = 10;
 
 /** This host has no connection, so a replay cannot reach a node. */
-const offline: Omit<TaskHost, 'strict' | 'warn' | 'hooks' | 'isolate'> = {
+const offline: Omit<TaskHost, 'hooks' | 'isolate'> = {
   bodyMax: 16 << 20,
+  // No history has this hash, so the code counts as another release.
+  release: 0,
   environment: realEnvironment,
   hangPolicy: { isWatched: true, exits: false },
   log() {},
+  warn() {},
   send() {},
   mayStartFunction: () => false,
   keepResult() {},
@@ -31,22 +32,21 @@ const offline: Omit<TaskHost, 'strict' | 'warn' | 'hooks' | 'isolate'> = {
 };
 
 /** Replays a history as a worker would, and runs none of its step functions. */
-export async function checkReplay(program: Program, run: History, strict: boolean, hooks?: Hooks): Promise<Verdict> {
+export async function checkReplay(program: Program, run: History, hooks?: Hooks): Promise<Verdict> {
   const history = historyForCode(run.entries);
   const guards = history.filter(entry => entry.kind === 'version');
   const warnings = new Set<string>();
-  const warn = (_: string, text: string) => void (warnings.size < warningsMax && warnings.add(text));
-  const host = { ...offline, strict, warn, hooks, isolate: realEnvironment.captureContext() };
+  const host = { ...offline, hooks, isolate: realEnvironment.captureContext() };
   const execution = await Execution.replayToGoOn(() => {
     const one = new Execution(program, run.name, [...history], host);
-    one.onDoubt = text => warn('', withLine(text, program.definedAt));
+    one.onDoubt = text => void warnings.add(text);
     return one;
   });
   const versions = new Map(execution.versions);
   for (const { name, body } of guards) versions.set(name!, Number(body));
   const stopReason = await stopReasonOf(execution, run);
-  const skips = [...new Set(execution.skips.map(({ text }) => text))].slice(0, warningsMax);
-  return { stopReason, warnings: [...warnings], skips, versions };
+  for (const { text } of execution.skips) warnings.add(text);
+  return { stopReason, warnings: [...warnings].slice(0, warningsMax), versions };
 }
 
 async function stopReasonOf(execution: Execution, run: History): Promise<string | undefined> {

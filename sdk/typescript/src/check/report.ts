@@ -20,10 +20,7 @@ export class DeployReport {
   refused: string[] = [];
   /** The runs that would stop, at once or when they compensate. */
   readonly stopping: Finding[] = [];
-  /**
-   * The runs that would go on, but may give a wrong result.
-   * A strict check lists them in `stopping` instead, unless they have only skipped a signal.
-   */
+  /** The runs that would go on, although the code differs from their past. They do not fail the check. */
   readonly warnings: Finding[] = [];
   /** The runs that could not be read, or whose workflow the code lacks. */
   readonly unchecked: Finding[] = [];
@@ -41,7 +38,7 @@ export class DeployReport {
     const lines = [
       ...this.refused,
       ...this.stopping.map(({ run, reason }) => `${run} would stop: ${reason}`),
-      ...this.warnings.map(({ run, reason }) => `${run} may give a wrong result: ${reason}`),
+      ...this.warnings.map(({ run, reason }) => `${run} would go on, but ${reason}`),
       ...this.unchecked.map(({ run, reason }) => `${run} was not checked: ${reason}`),
       ...this.versions.map(
         ({ workflow, change, version, runs }) =>

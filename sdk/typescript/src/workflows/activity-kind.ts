@@ -2,7 +2,7 @@ import { inputOf } from '../actors/messages.js';
 import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
 import { type Definition, definition } from '../definition.js';
 import { definedKinds } from '../receivers.js';
-import { jsonSchemaOf, type Schema, validate } from '../schema.js';
+import { jsonSchemaOf, type Schema } from '../schema.js';
 import { lineOfCaller } from '../source-lines.js';
 import type { MessageFields, TaskItem } from '../wire/items.js';
 import type { Task } from '../worker/task.js';
@@ -48,8 +48,7 @@ export class ActivityKind {
     const origin = { what: 'a call', definedAt };
     const item = task.item as TaskItem & MessageFields;
     try {
-      const message = inputOf(item, item, { code, schema: this.#schema }, task.siteOf(definedAt));
-      const input = await validate(this.#schema, message, 'input');
+      const input = await inputOf(item, item, { code, schema: this.#schema }, 'input');
       const result = await runAttempt(task, origin, { type: 'activity', name: this.name, message: input }, call =>
         code(call, input),
       );

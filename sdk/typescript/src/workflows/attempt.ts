@@ -66,7 +66,7 @@ async function attempt(
   let hasEnded = false;
   let hasWarned = false;
   const write: UndoContext['write'] = (output, value) => {
-    writer ??= new OutputWriter(task, origin.outputs, origin.definedAt);
+    writer ??= new OutputWriter(task, origin.outputs);
     if (hasEnded) writer.close();
     if (hasEnded && !hasWarned && !task.isAborted) {
       hasWarned = true;
@@ -102,7 +102,7 @@ export function reportFailure(task: Task, { what, definedAt }: Origin, error: un
 function resultOf(task: Task, { what, definedAt, isCompensation }: Origin, value: unknown): ResultFields {
   let advice = 'Return plain data, or nothing';
   try {
-    const body = resultJson(value, 'the result', task.siteOf(definedAt));
+    const body = resultJson(value, 'the result');
     if (body === undefined) return { verdict: 'done' };
     advice = 'Store the data elsewhere, and return a reference to it';
     return { verdict: 'done', body: 0, b: [checkSize(body, task.bodyMax, 'the result')] };

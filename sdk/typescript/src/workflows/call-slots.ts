@@ -1,5 +1,4 @@
 import { setTimeout } from 'node:timers/promises';
-import { warnAt } from '../strict.js';
 import type { Task } from '../worker/task.js';
 import type { ActivityKind } from './activity-kind.js';
 
@@ -44,8 +43,7 @@ async function runInSlot(
   }
   if (task.isAborted) return;
   if (running.size >= limit) {
-    warnAt(
-      task.siteOf(kind.definedAt),
+    task.log(
       "a call exceeds the activity's concurrency, because another has ignored its abort for a minute: use its 'signal'",
     );
   }

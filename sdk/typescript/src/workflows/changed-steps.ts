@@ -44,7 +44,8 @@ export class ChangedSteps {
     const { recorded, given } = this.#digests.get(key) ?? { recorded: new Set(), given: new Set() };
     this.#digests.set(key, { recorded: recorded.add(start.digest!), given: given.add(digest) });
     if (recorded.has(digest) || given.has(start.digest!)) return 'swapped';
-    const mayRun = start.kind === 'function' ? !this.#ended.has(start.step) : start.kind === 'on_failure' && !start.type;
+    const mayRun =
+      start.kind === 'function' ? !this.#ended.has(start.step) : start.kind === 'on_failure' && !start.type;
     return mayRun && start.release !== undefined ? 'mayRun' : undefined;
   }
 

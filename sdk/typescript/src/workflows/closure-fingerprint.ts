@@ -2,15 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import { types } from 'node:util';
+import { freePathsOf } from '../code-check/function-source.js';
 import { isPlain } from '../plain-data.js';
 import type { UserFunction } from '../source-lines.js';
 import { variablesOf } from './closure-scopes.js';
 import { StepRecorder } from './step-recorder.js';
-
-/** A name with the fields that follow it. Matches in strings and comments only add values to the fingerprint. */
-const dottedName = /[\p{ID_Continue}$]+(?:\.[\p{ID_Continue}$]+)*/gu;
-/** The inspector does not show what such a function reads. */
-const unreadable = /\b(?:this|super|arguments|eval)\b|\[native code\]/;
 
 /**
  * Returns a hash of all that `code` can reach through the variables of the workflow.
@@ -51,15 +47,13 @@ function partsOf(value: object, workflow: UserFunction): unknown[] | undefined {
 }
 
 function partsOfFunction(code: UserFunction, workflow: UserFunction): unknown[] | undefined {
-  const source = Function.prototype.toString.call(code);
-  const variables = unreadable.test(source) ? undefined : variablesOf(code, workflow);
+  const paths = freePathsOf(code);
+  const variables = paths && variablesOf(code, workflow);
   const parts = variables && fieldsOf(code, Object.keys(code));
   if (!parts) return undefined;
-  parts.push(source);
-  for (const name of new Set(source.match(dottedName))) {
-    const [variable, ...fields] = name.split('.');
+  parts.push(Function.prototype.toString.call(code));
+  for (const [variable, ...fields] of paths)
     if (variables.has(variable!)) parts.push(valueAt(variables.get(variable!), fields));
-  }
   return parts;
 }
 

@@ -51,7 +51,7 @@ class TracingReplay extends Execution {
     const constructed = new WeakSet<Promise<unknown>>();
     const stopHooks = promiseHooks.createHook({
       init(promise, parent) {
-        if (parent || currentScope() !== replay) return;
+        if (parent !== undefined || currentScope() !== replay) return;
         const stack = String(withDeepStack(() => new Error()).stack);
         const [, maker] = /(new Promise|\.withResolvers|\.all) \(<anonymous>\)/.exec(stack) ?? [];
         if (maker === '.all') replay.#ofAll.add(promise);

@@ -2,6 +2,7 @@
 
 import { inspect } from 'node:util';
 import { missingJson } from '../json-text.js';
+import { withoutTrailer } from '../type-trailer.js';
 import type { StepSpec } from './history.js';
 
 const revisionMax = 65_535;
@@ -11,9 +12,9 @@ const [quote, backslash, comma, openBrace, closeBrace, openBracket, closeBracket
 /** Returns `undefined` for a step that has no plain data. */
 export function digestOf({ kind, args, body = args, routingKey, reason }: StepSpec): number | undefined {
   // The words of a refusal may change, for example with the library of a schema.
-  if (kind === 'answer') return hashJson(reason === undefined ? (body ?? '') : 'refused');
+  if (kind === 'answer') return hashJson(reason === undefined ? withoutTrailer(body ?? '') : 'refused');
   if (body === undefined || kind === 'run' || kind === 'version' || kind === 'write') return undefined;
-  const json = body === missingJson ? '{}' : body;
+  const json = body === missingJson ? '{}' : withoutTrailer(body);
   return hashJson(routingKey === undefined ? json : JSON.stringify(routingKey) + json);
 }
 

@@ -109,10 +109,8 @@ export class Execution implements Recipient {
   taskTime = 0;
   /** Whether each step keeps the stack of its start. */
   tracesSteps = false;
-  /** The deploy check sets it, to learn where an entry without a note may replay differently. */
+  /** The deploy check sets it, to learn where a run goes on but may replay differently. */
   onDoubt: ((text: string) => void) | undefined;
-  /** The deploy check sets it, to learn of the changed steps that stop nothing. */
-  onChange: ((text: string) => void) | undefined;
   progress: string | undefined;
   /** The changes since the last result. */
   attributes: Attributes | undefined;
@@ -435,6 +433,12 @@ export class Execution implements Recipient {
     this.ending = { verdict: 'stopped', reason: cause ? `${text}. ${cause}` : withLine(text, line ?? this.origin) };
   }
 
+  /** Code that caught the refusal would take another path in a replay, so the run stops at once. */
+  acceptsChange(text: string): boolean {
+    if (!this.isPast) this.refuse(text, lineOfCaller(withDeepStack(() => new Error())));
+    return this.isPast;
+  }
+
   get wantsRejections(): boolean {
     return this.tracesSteps || this.unawaited.hasLostFailures;
   }
@@ -471,9 +475,10 @@ export class Execution implements Recipient {
     this.changedSteps ??= new ChangedSteps(this.history.concat(this.nextEvent ?? []), this.host.release);
     const cause = this.changedSteps.add(entry, digest);
     // Only the task of that function knows that it has to run.
-    if (cause === 'mayRun' && this.isCut) this.changedSteps.functions.set(entry.step, this.#describeChange(spec, cause));
+    if (cause === 'mayRun' && this.isCut)
+      this.changedSteps.functions.set(entry.step, this.#describeChange(spec, cause));
     else if (cause) this.stop(this.#describeChange(spec, cause));
-    else this.onChange?.(this.#describeChange(spec));
+    else this.onDoubt?.(this.#describeChange(spec));
   }
 
   #describeChange(spec: StepSpec, cause?: Cause): string {
@@ -536,8 +541,9 @@ export class Execution implements Recipient {
     const isCleanUp = this.isCleaningUp;
     try {
       const result = await code();
+      if (isCleanUp !== this.isCleaningUp || this.ending) return;
+      this.hasCodeEnded = currentScope() === this;
       const body = resultJson(result, 'the result');
-      if (isCleanUp !== this.isCleaningUp) return;
       this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') }, result);
     } catch (error) {
       if (isCleanUp === this.isCleaningUp) this.onException(error);

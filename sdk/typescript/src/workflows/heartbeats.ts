@@ -21,8 +21,7 @@ export class Heartbeats {
       throw new Error('heartbeats are not available until all nodes of the cluster are upgraded');
     signal.throwIfAborted();
     const bodies = new Bodies(progressSizeMax);
-    if (bodies.add(resultJson(progress, 'the progress', this.task.siteOf(undefined)), 'the progress') !== undefined)
-      this.#progress = bodies.all;
+    if (bodies.add(resultJson(progress, 'the progress'), 'the progress') !== undefined) this.#progress = bodies.all;
     this.#isUnsent = true;
     if (!this.#timer) this.#sendAndPause();
   }

@@ -1,11 +1,11 @@
 // Reads the input, signals and updates of a run. A note records each first reading, so that a replay can repeat it.
 
-import { checkDigits } from '../actors/messages.js';
 import { Rejection } from '../errors.js';
-import { fromJson, missingJson } from '../json-text.js';
+import { encodeJson, fromExactJson, fromJson, isPlainJson, missingJson } from '../json-text.js';
 import { isMissing, missingValue, type Reader, standsForMissing } from '../missing-message.js';
 import { lackingFields, type Schema, trySchema, validateNow } from '../schema.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
+import { withoutTrailer } from '../type-trailer.js';
 import type { Execution } from './execution.js';
 import { comparableJson, compare, type Difference, fill, omit, restore } from './fields.js';
 import type { Entry } from './history.js';
@@ -21,8 +21,10 @@ interface Note {
   derived?: true;
   /** The value has a cycle or is too large, so a replay cannot compare it. */
   opaque?: true;
-  /** The sender has left the message out, and a strict service has read that as `undefined`. */
+  /** The sender has left the message out, and the code has got `undefined`. */
   absent?: true;
+  /** The code has got the body's dates, bytes and big integers. Version 0.5.0 has read it as plain JSON. */
+  exact?: true;
 }
 
 export type Reading = { value: unknown; error?: undefined } | { error: Error };
@@ -41,6 +43,7 @@ const causeSizeMax = 300;
 export class EntryReader {
   readonly #isMissing: boolean;
   #isAbsent = false;
+  #isExact = false;
 
   constructor(
     private readonly execution: Execution,
@@ -52,10 +55,10 @@ export class EntryReader {
     this.#isMissing = isMissing(entry.body) || standsForMissing(entry.body, reader);
   }
 
-  /** Returns `undefined` if the run has stopped. Throws if the schema has a bug. */
+  /** Returns `undefined` if the run has stopped. Throws if the schema is asynchronous. */
   read(): Reading | undefined {
     const { note: text } = this.entry;
-    if (text === undefined && this.execution.followsNewRules) return this.#readFirst();
+    if (text === undefined && (!this.execution.isPast || this.entry.since !== undefined)) return this.#readFirst();
     if (text === undefined) return this.#wasTakenAsSent ? this.#readAgain({ as: 'taken' }) : this.#readWithoutNote();
     const note = JSON.parse(text) as Note;
     if (note.as === 'taken') return this.#readAgain(note);
@@ -75,7 +78,13 @@ export class EntryReader {
   /** The message as it was sent. */
   get #body(): string | undefined {
     if (this.#isAbsent) return undefined;
-    return this.#isMissing ? '{}' : this.entry.body;
+    if (this.#isMissing) return '{}';
+    return this.#isExact ? this.entry.body : withoutTrailer(this.entry.body!);
+  }
+
+  /** The message in the form in which values are compared. */
+  get #comparableBody(): string | undefined {
+    return !this.#isExact || isPlainJson(this.#body) ? this.#body : comparableJson(this.#decode());
   }
 
   get #subject(): string {
@@ -83,8 +92,9 @@ export class EntryReader {
   }
 
   get #isReadable(): boolean {
+    this.#isExact = true;
     try {
-      return !this.#isMissing && !this.#parse(() => fromJson(this.#body)).error;
+      return !this.#isMissing && !this.#parse(() => this.#decode()).error;
     } catch {
       // The run has gone on without the signal, so a bug in the schema must not stop it here.
       return false;
@@ -97,8 +107,11 @@ export class EntryReader {
 
   #parse(decode: () => unknown): Reading {
     try {
-      return { value: validateNow(this.reader.schema, decode(), this.sort) };
+      return { value: validateNow(this.reader.schema, decode(), this.sort, this.#body) };
     } catch (error) {
+      // The exception of a transform may quote the message, and the reason for a signal goes to the log.
+      if (error instanceof Rejection && error.cause !== undefined && this.sort === 'signal')
+        return { error: new Rejection('invalid signal: its schema threw an exception') };
       if (error instanceof Rejection || error instanceof SyntaxError) return { error };
       throw error;
     }
@@ -107,35 +120,36 @@ export class EntryReader {
   /** Parses a copy of a value that no sender has given, for which a transform may throw. */
   #tryToParse(input: unknown): { readonly value: unknown } | undefined {
     try {
-      return { value: validateNow(this.reader.schema, fromJson(JSON.stringify(input)), this.sort) };
+      const body = input === undefined ? undefined : encodeJson(input, 'the message', {}, () => {});
+      return { value: validateNow(this.reader.schema, fromJson(body), this.sort, body) };
     } catch {
       return undefined;
     }
   }
 
+  #decode(): unknown {
+    return (this.#isExact ? fromExactJson : fromJson)(this.#body);
+  }
+
   #decodeFirst(): unknown {
-    if (this.#isMissing) {
-      const value = missingValue(this.reader, this.execution);
-      this.#isAbsent = value === undefined;
-      return value;
-    }
-    const value = JSON.parse(this.entry.body!);
-    checkDigits(this.entry.body!, this.execution);
+    if (!this.#isMissing) return this.#decode();
+    const value = missingValue(this.reader);
+    this.#isAbsent = value === undefined;
     return value;
   }
 
   #decodeAgain(): unknown {
     // That object reports its use as a number, as it did at first.
-    const missing = this.#isMissing && !this.#isAbsent && missingValue(this.reader, this.execution);
-    return missing || fromJson(this.#body);
+    const missing = this.#isMissing && !this.#isAbsent && missingValue(this.reader);
+    return missing || this.#decode();
   }
 
   #readFirst(): Reading {
+    this.#isExact = true;
     const reading = this.#parse(() => this.#decodeFirst());
     const { schema } = this.reader;
-    if (this.sort === 'input' && !schema && !this.#isMissing && !this.execution.host.strict) return reading;
     if (reading.error) this.#recordInvalid(reading.error);
-    else if (!schema || isWrittenAs(reading.value, this.#body)) this.#record({ as: 'taken' });
+    else if (!schema || isWrittenAs(reading.value, this.#comparableBody)) this.#record({ as: 'taken' });
     else this.#recordChanged(fromJson(comparableJson(reading.value)));
     return reading;
   }
@@ -154,7 +168,7 @@ export class EntryReader {
     if (this.sort === 'input' || !note.ignored) return;
     // A transform may have used a field that its output lacks.
     const isUnused = (path: string) => {
-      const without = this.#tryToParse(omit(fromJson(this.#body), new Set([path])));
+      const without = this.#tryToParse(omit(this.#decode(), new Set([path])));
       return without !== undefined && isSame({ ...differenceOf(value, without.value), value, gained: [] });
     };
     const unused = note.ignored.slice(0, listedPathsMax).filter(isUnused);
@@ -165,18 +179,18 @@ export class EntryReader {
 
   #record(note: Note): void {
     const absent = this.#isAbsent || undefined;
-    const text = JSON.stringify({ absent, ...note });
+    const exact = (this.#isExact && note.as === 'taken') || undefined;
+    const text = JSON.stringify({ absent, exact, ...note });
     const fits = note.value === undefined || Buffer.byteLength(text) <= this.execution.host.bodyMax;
-    this.entry.note = fits ? text : JSON.stringify({ absent, ...opaque });
+    this.entry.note = fits ? text : JSON.stringify({ absent, exact, ...opaque });
     this.execution.unsentNotes.push(this.entry);
   }
 
   #noteFor(value: unknown): Note {
     if (value === undefined) return opaque;
-    const body = fromJson(this.#body);
-    const { changed, missing, added } = compare(body, value);
+    const { changed, missing, added } = compare(fromJson(this.#comparableBody), value);
     if (changed.length + missing.length + added.length === 0) return { as: 'taken' };
-    const isDerived = (added.length > 0 || this.#isAbsent) && !this.#tryToParse(fill(body, value));
+    const isDerived = (added.length > 0 || this.#isAbsent) && !this.#tryToParse(fill(this.#decode(), value));
     return { as: 'taken', value, ignored: missing.length > 0 ? missing : undefined, derived: isDerived || undefined };
   }
 
@@ -185,23 +199,23 @@ export class EntryReader {
     // A node of version 0.4 stores no notes, but only a later SDK sends this body.
     const isNewSender = this.entry.body === missingJson;
     const reading = this.#parse(() => (isNewSender ? this.#decodeFirst() : fromJson(this.#body)));
-    const { onDoubt } = this.execution;
-    if (!onDoubt) return reading;
+    if (!this.execution.onDoubt) return reading;
     const doubt = 'and the history does not say whether the earlier code did';
     if (reading.error) {
-      onDoubt(`its code ${this.sort === 'signal' ? 'skips' : 'refuses'} ${this.#subject} as invalid, ${doubt}`);
+      this.#onDoubt(`its code ${this.sort === 'signal' ? 'skips' : 'refuses'} ${this.#subject} as invalid, ${doubt}`);
     } else {
       const { missing } = differenceOf(fromJson(this.#body), reading.value);
-      if (missing.length > 0) onDoubt(`its code ignores ${inWords(missing)} of ${this.#subject}, ${doubt}`);
+      if (missing.length > 0) this.#onDoubt(`its code ignores ${inWords(missing)} of ${this.#subject}, ${doubt}`);
     }
     return reading;
   }
 
   #readAgain(note: Note): Reading | undefined {
     this.#isAbsent = note.absent === true;
-    const recorded = 'value' in note ? JSON.stringify(note.value) : (this.#body ?? 'null');
+    this.#isExact = note.exact === true;
     const plain = this.#parse(() => this.#decodeAgain());
     if (!this.reader.schema && !('value' in note)) return plain;
+    const recorded = 'value' in note ? JSON.stringify(note.value) : (this.#comparableBody ?? 'null');
     if (!plain.error && (note.opaque || isWrittenAs(plain.value, recorded))) return plain;
 
     const candidates = this.#candidates(note, JSON.parse(recorded));
@@ -221,8 +235,8 @@ export class EntryReader {
   /** Gives the code what it has taken, if that only lacks new required fields. Reading one of them stops the run. */
   #withoutNewFields(): Reading | undefined {
     const { execution } = this;
-    const value = fromJson(this.#body);
-    const lacking = lackingFields(this.reader.schema!, fromJson(this.#body));
+    const value = this.#decode();
+    const lacking = lackingFields(this.reader.schema!, this.#decode());
     for (const field of lacking) {
       const get = (): never => {
         const reason = `its code has already taken ${this.#subject} without the field '${field}', but now reads that. Give each new field a default`;
@@ -236,6 +250,10 @@ export class EntryReader {
     return lacking.length > 0 ? { value } : undefined;
   }
 
+  #onDoubt(text: string): void {
+    this.execution.onDoubt?.(withLine(text, this.execution.origin));
+  }
+
   #stop(reason: string): undefined {
     this.execution.stop(withLine(reason, this.execution.origin));
     return undefined;
@@ -247,7 +265,7 @@ export class EntryReader {
    */
   #candidates(note: Note, recorded: unknown): Candidate[] {
     const optional = new Set(note.added);
-    const whole = omit(fromJson(this.#body), optional);
+    const whole = omit(this.#decode(), optional);
     const ignored = new Set(note.ignored);
     const candidates: Candidate[] = [];
     for (const body of ignored.size > 0 ? [omit(whole, ignored), whole] : [whole]) {
@@ -273,8 +291,9 @@ export class EntryReader {
       missing.length > 0
         ? `${before}, but now ignores ${inWords(missing)}. Keep each field in the schema while open runs have it`
         : gained.length > 0 && `${before} without ${inWords(gained)}, but now gets it. Give each new field a default`;
-    if (doubt && execution.host.strict) return this.#stop(doubt);
-    if (doubt) execution.warn(doubt, execution.origin);
+    // A run that version 0.5.0 has begun may already have gone on with this schema.
+    if (doubt && (JSON.parse(execution.history[0]!.note ?? '{}') as Note).exact) return this.#stop(doubt);
+    if (doubt) this.#onDoubt(doubt);
     // Two calls of `Date.now` may agree, so a constant default cannot be told from a computed one.
     if (added.length > 0 && gained.length === 0) {
       const extended = fill(JSON.parse(recorded), fromJson(comparableJson(value)));
@@ -289,10 +308,11 @@ export class EntryReader {
 export function checkNextInput(execution: Execution, schema: Schema | undefined, json: string): void {
   const { body, note = '{}' } = execution.history[0]!;
   const { value: given } = JSON.parse(note) as Note;
-  const parsed = schema && given !== undefined && trySchema(schema, JSON.parse(json));
+  const parsed =
+    schema && given !== undefined && (trySchema(schema, fromJson(json)) ?? trySchema(schema, JSON.parse(json)));
   if (!parsed) return;
   const next = JSON.parse(json);
-  const transformed = new Set(compare(fromJson(body), given).changed);
+  const transformed = new Set(compare(JSON.parse(body || 'null'), given).changed);
   const { changed: assigned } = compare(given, next);
   const twice = differenceOf(next, parsed.value).changed.filter(
     path => transformed.has(path) && !assigned.includes(path),

@@ -28,13 +28,11 @@ export class OutputWriter {
     private readonly task: Task,
     /** An activity does not know the outputs of its caller. The node checks their names. */
     private readonly declared: DeclaredOutputs | undefined,
-    private readonly definedAt: string | undefined,
   ) {}
 
   write(output: Output, given: unknown): Promise<void> {
     const { task, declared } = this;
-    const site = task.siteOf(this.definedAt);
-    const json = declared ? declared.encode(output, given, site) : encodeOutputValue(output, given, site);
+    const json = declared ? declared.encode(output, given) : encodeOutputValue(output, given);
     if (task.isAborted) this.close(task.signal.reason);
     // A rejection in a stream's async listener would end the process. `finish` reports the failure instead.
     if (this.#failure) return Promise.resolve();

@@ -1,10 +1,22 @@
 // A wait that has lost a `Promise.race` or a `Promise.any` stays open, and takes the next signal or update.
 
 import { lineOfCaller, withLine } from '../source-lines.js';
-import type { Execution } from './execution.js';
+import type { OpenStep } from './cursor.js';
 import { isForMessage, type StepSpec, stepInWords } from './history.js';
 import type { Race } from './race-watch.js';
 import { readersOf } from './readers.js';
+import type { Skip } from './skipped-signals.js';
+import type { Unawaited } from './unawaited.js';
+
+interface Run {
+  readonly matched: number;
+  readonly stepCount: number;
+  readonly open: ReadonlyMap<number, OpenStep>;
+  readonly ending: { readonly verdict: string } | undefined;
+  readonly unawaited: Unawaited;
+  readonly skips: Skip[];
+  refuse(text: string, line: string | undefined): void;
+}
 
 /** A step as a race sees it. */
 export interface RacedStep {
@@ -42,7 +54,7 @@ export class Races {
   /** The step that has taken the message of the running delivery, and the promises that have lost with it. */
   #delivery: { step: RacedStep; stepCount: number; losers: Entrant[] } | undefined;
 
-  constructor(private readonly execution: Execution) {}
+  constructor(private readonly execution: Run) {}
 
   get hasTakers(): boolean {
     return this.#takers.size > 0;
@@ -90,7 +102,10 @@ export class Races {
     if (ending) return;
     for (const taker of this.#takers) {
       if (!isUnread(taker)) this.#takers.delete(taker);
-      else if (!taker.isListed && [...open.values()].some(({ spec }) => spec.name === taker.taken!.spec.name && isForMessage(spec)))
+      else if (
+        !taker.isListed &&
+        [...open.values()].some(({ spec }) => spec.name === taker.taken!.spec.name && isForMessage(spec))
+      )
         this.#list(taker);
     }
   }

@@ -1,7 +1,7 @@
 // Lists the signals and updates that a run has not read, or has read only in part, although their sender got no error.
 // A worker does not know whether a newer release could read them. If it stopped the run, any sender could do that.
 
-import type { Site } from '../strict.js';
+import type { TaskHost } from '../worker/task.js';
 
 export interface Skip {
   /** Names the signal or update. */
@@ -19,7 +19,7 @@ export class SkippedSignals {
   readonly #skipped = new Set<string>();
   readonly #partial = new Set<string>();
 
-  add({ host, name }: Site, { subject, text, isPartial }: Skip): void {
+  add({ host, name }: { host: TaskHost; name: string }, { subject, text, isPartial }: Skip): void {
     const kind = name.split('/', 1)[0]!;
     const listed = isPartial ? this.#partial : this.#skipped;
     const key = `${isPartial ? kind : name} ${subject}`;

@@ -3,7 +3,7 @@ import { checkFunction, checkInteger, checkNoOthers, checkString } from '../argu
 import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
 import { addressOf, stub } from '../handles.js';
-import { portableJson, resultJson } from '../json.js';
+import { resultJson, toJson } from '../json.js';
 import { fromJson } from '../json-text.js';
 import { type Kind, type Outgoing, outgoing, type PublishOptions, publication, sender } from '../kind.js';
 import type { Output } from '../output.js';
@@ -126,7 +126,9 @@ export class StepRecorder implements WorkflowContext {
 
   onUpdate(update: Update, handler: (input: never, user: User | undefined) => unknown): void {
     checkFunction(handler, '`w.onUpdate`');
-    answerAll(this.#execution, () => this.update(update), handler).catch(error => this.#execution.stopAtException(error));
+    answerAll(this.#execution, () => this.update(update), handler).catch(error =>
+      this.#execution.stopAtException(error),
+    );
   }
 
   onSignal(signal: Signal, handler: (value: never, user: User | undefined) => unknown): () => void {
@@ -230,7 +232,7 @@ export class StepRecorder implements WorkflowContext {
   }
 
   report(progress: unknown): void {
-    if (this.#execution.mayRecord()) this.#execution.progress = portableJson(progress, 'the progress');
+    if (this.#execution.mayRecord()) this.#execution.progress = toJson(progress, 'the progress');
   }
 
   continueAsNew(input?: unknown): Promise<never> {
@@ -283,7 +285,13 @@ function messageSpec(kind: string, { to, type, body }: Outgoing): StepSpec {
   return { kind, name: to, type, body };
 }
 
-function functionSpec(kind: string, name: string, run: UserFunction, args: string | undefined, options?: AttemptOptions): StepSpec {
+function functionSpec(
+  kind: string,
+  name: string,
+  run: UserFunction,
+  args: string | undefined,
+  options?: AttemptOptions,
+): StepSpec {
   checkFunction(run, `the step '${checkString(name, 'the name of a step')}'`);
   return { kind, name, args, policy: policyOf(name, options) };
 }

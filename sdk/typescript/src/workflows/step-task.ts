@@ -33,11 +33,8 @@ export async function attemptStep(
   let result: ResultFields | undefined;
   execution.attemptCount++;
   try {
-    result = await runAttempt(
-      task,
-      origin,
-      { type: 'step', name, message: undefined },
-      context => callFunction(code, context),
+    result = await runAttempt(task, origin, { type: 'step', name, message: undefined }, context =>
+      callFunction(code, context),
     );
   } catch (error) {
     if (execution.misuse && error === execution.misuse)

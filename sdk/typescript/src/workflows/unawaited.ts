@@ -87,7 +87,9 @@ export class Unawaited {
       return { text: 'its code does not await a condition, so it has not waited there. Add `await`', trace };
     for (const [error, step] of this.#failedSteps ?? []) {
       if ((step.isRead && !this.#isLost(error)) || step.number <= this.#excusedCount()) continue;
-      const advice = step.isRead ? 'Await the async function that got it, or catch the error there' : 'Await or catch it';
+      const advice = step.isRead
+        ? 'Await the async function that got it, or catch the error there'
+        : 'Await or catch it';
       return { text: `its code ends without reading the failure of ${inWords(step)}. ${advice}`, trace: step.trace };
     }
     for (const error of this.#failures?.keys() ?? []) {
