@@ -163,7 +163,7 @@ test('sleepUntil ends at its date, also after any and a crash, and at once for a
   const run = await node.start(alarm, '1');
   await node.crash({ downFor: '2d' });
   await node.advance('5d');
-  assert.match(await run.result(), /^2030-01-05T07:00:00\./);
+  assert.match((await run.result()).toISOString(), /^2030-01-05T07:00:00\./);
 });
 
 test('attributes are merged and erased, and outlive continueAsNew', async t => {

@@ -29,7 +29,7 @@ async function oldRun(): Promise<RecordedRun> {
 
 test('a run that waits after the place of a new guard has passed it', async () => {
   const run = await oldRun();
-  const report = await run.check(flow(true), true);
+  const report = await run.check(flow(true));
   assert.deepEqual(
     report.versions.map(({ version }) => version),
     [0],

@@ -134,11 +134,11 @@ export interface WorkflowContext<Progress = unknown> {
    * @example
    * for (const supplier of suppliers) await w.step('pay', [supplier], (to, { key }) => bank.pay(to, key));
    */
-  step<Args extends readonly unknown[] | [], T>(
+  step<Args extends unknown[], T>(
     name: string,
-    args: Args,
-    run: (...args: [...Copies<NoInfer<Args>>, context: StepContext]) => T,
-    options?: StepOptions<Stored<Awaited<NoInfer<T>>>, Copies<NoInfer<Args>>>,
+    args: readonly [...Args],
+    run: (...args: [...Copies<Args>, context: StepContext]) => T,
+    options?: StepOptions<Stored<Awaited<NoInfer<T>>>, Copies<Args>>,
   ): Step<Stored<Awaited<T>>>;
 
   /** Calls an actor once: `w.call(stock, 'lamp').take({ count: 1 }, { undo: s => s.add({ count: 1 }) })`. */
@@ -250,10 +250,10 @@ export interface WorkflowContext<Progress = unknown> {
   /** Registers a function as a compensation. */
   onFailure(name: string, run: (context: StepContext) => unknown, policy?: AttemptOptions): void;
   /** The same with arguments, which are copied now and compared in each replay. */
-  onFailure<Args extends readonly unknown[] | []>(
+  onFailure<Args extends unknown[]>(
     name: string,
-    args: Args,
-    run: (...args: [...Copies<NoInfer<Args>>, context: StepContext]) => unknown,
+    args: readonly [...Args],
+    run: (...args: [...Copies<Args>, context: StepContext]) => unknown,
     policy?: AttemptOptions,
   ): void;
   /** Registers a message to a queue, an activity or an actor by its name. */
