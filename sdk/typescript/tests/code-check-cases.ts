@@ -395,6 +395,9 @@ export const rightWorkflows: Record<string, Code> = {
     w.onFailure('d', make);
     return [w.run('e', make), w.run('f', Math.random), w.random(), w.uuid(), Date.now()];
   },
+  'randomness for a metric': async w => {
+    if (!w.isReplaying && Math.random() < 0.01) io.count('orders');
+  },
   'a default that the caller replaces': async w => {
     const pick = (random = Math.random) => random();
     const { random } = { random: Math.random, ...(w as object) };
@@ -511,6 +514,7 @@ export const rightHandlers: Record<string, Handler> = {
     skus.forEach(async (sku: string) => (turn.state.total += await io.queue.add(sku)));
     await io.queue.onIdle();
   },
+  'a stream': turn => io.stream().forEach(async (sku: string) => turn.state.lines.push(await io.price(sku))),
   'a promise of its own': (turn, skus) =>
     new Promise<void>(resolve =>
       skus.forEach(async (sku: string) => turn.state.lines.push(await io.price(sku)) === skus.length && resolve()),

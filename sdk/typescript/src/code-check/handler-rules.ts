@@ -17,7 +17,7 @@ export class HandlerRules extends Walker<'late'> {
 
   check(code: object): void {
     // The result of a call may be a promise that waits for the work.
-    if (this.follow(code, [this.#turn])?.is === 'result') return;
+    if (this.follow(code, [this.#turn, new Data('recorded')])?.is === 'result') return;
     this.readAll(this.#turn);
     for (const place of this.#missed) this.refuse(place, text);
   }
@@ -52,7 +52,8 @@ export class HandlerRules extends Walker<'late'> {
     if (callback.node.async) this.#callback = callback;
     this.enter(callback);
     [this.#callback, this.facts] = [outer, before];
-    return undefined;
+    // The `forEach` of a stream returns a promise.
+    return call.receiver?.is === 'data' ? undefined : { is: 'result' };
   }
 
   #isOfTurn(value: Value): boolean {

@@ -66,6 +66,8 @@ export abstract class Walker<Fact> {
     if (bound) return this.follow(bound.target, [...Array(bound.boundCount), ...args]);
     if (isNative && this.frame) return { is: 'result' };
     const source = this.#attempt(() => FunctionSource.of(code));
+    if (!this.frame && source?.free.some(({ name }) => name === 'arguments'))
+      this.gaps.add('its function uses `arguments`, as after Babel or SWC with a target before ES2017');
     return source && this.enter({ is: 'closure', node: source.root, source }, args);
   }
 

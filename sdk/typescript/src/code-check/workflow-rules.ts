@@ -31,6 +31,8 @@ export class WorkflowRules extends Walker<Fact> {
   #pass = {};
   readonly #declaredIn = new Map<Slot, object>();
   #stepCount = 0;
+  /** The code has read `w.isReplaying` since its last step, so a random value may be only for a log or metric. */
+  #mayBeLogging = false;
   #continuations = { count: 0, countAtTry: 0 };
   /** The `conditionCount` at the start of a `finally` block that `w.continueAsNew` skips. */
   #skippedAt: number | undefined;
@@ -49,6 +51,7 @@ export class WorkflowRules extends Walker<Fact> {
   }
 
   protected onRead(slot: Slot): void {
+    this.#mayBeLogging ||= slot.value?.is === 'context' && slot.value.member === 'isReplaying';
     if (this.#accesses) this.#accesses.reads.add(slot);
     else if (this.isDirect) this.#checkRead(slot);
   }
@@ -107,7 +110,7 @@ export class WorkflowRules extends Walker<Fact> {
     if (this.#accesses) return super.onCall(call);
     if (callee?.is === 'context' && callee.member) return this.#onMember(callee.member, call);
     if (this.isDirect && callee?.is === 'outer' && /^(random|getRandom)/.test(callee.member ?? 'random')) {
-      if (randomFunctions().includes(this.real(callee)))
+      if (!this.#mayBeLogging && randomFunctions().includes(this.real(callee)))
         this.refuse(
           this.here(node),
           'its own code makes a random value, which differs in a replay. Use `w.random()`, `w.uuid()` or `w.run`',
@@ -133,6 +136,7 @@ export class WorkflowRules extends Walker<Fact> {
         place,
         'a step in a `finally` block never runs after `w.continueAsNew`. Continue as new after the block',
       );
+    if (isAwaitable) this.#mayBeLogging = false;
     if (isAwaitable && member !== 'condition') this.#stepCount++;
     for (const value of args) this.readAll(value);
 
