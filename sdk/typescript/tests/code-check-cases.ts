@@ -180,6 +180,14 @@ export const wrongWorkflows: Record<string, [RegExp, Code]> = {
       return region;
     },
   ],
+  'with arguments': [
+    changes,
+    async (w, sku: string) => {
+      let price = 0;
+      await w.step('price', [sku], one => (price = io.price(one))); // with arguments
+      await w.step('bill', [price], cents => io.bill(cents));
+    },
+  ],
   helper: [changes, w => readUsage(w)],
   'through a helper': [
     changes,

@@ -118,7 +118,10 @@ test('code that cannot be read is logged and accepted', () => {
   const large = compile(`async w => { ${`const f = () => [${'1,'.repeat(1000)}]; ${'f();'.repeat(300)}`} }`);
   for (const [code, reason] of [
     [new Proxy(wrongCode, {}), /'flow' was not fully checked: a function could not be parsed/],
-    [compile('function (w) { return inner.apply(this, arguments); }'), /not fully checked: its function uses `arguments`/],
+    [
+      compile('function (w) { return inner.apply(this, arguments); }'),
+      /not fully checked: its function uses `arguments`/,
+    ],
     [large, /'flow' was not fully checked: it is too large/],
   ] as const) {
     const { refusal, log } = verdictOf(flow(code));
