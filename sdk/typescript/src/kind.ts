@@ -93,7 +93,7 @@ export function outgoing(
   checkString(to, 'the receiver');
   const name = checkString(typeof type === 'object' ? type.name : type, 'the type of a message');
   if (!to.includes('/')) return { to, type: name, body: consumerJson(message) };
-  const tolerance = toleranceOf(to, name, typeof type === 'object' ? type.schema : undefined);
+  const tolerance = toleranceOf(to, name, typeof type === 'object' ? type.schema : undefined, message);
   return { to, type: name, body: messageJson(message, { tolerance, isUntyped }) };
 }
 
@@ -107,12 +107,7 @@ export interface PublishOptions {
 }
 
 /** Returns the checked fields of a publish. */
-export function publication(
-  exchange: string,
-  routingKey: string,
-  message: unknown,
-  type: string | undefined,
-) {
+export function publication(exchange: string, routingKey: string, message: unknown, type: string | undefined) {
   return {
     exchange: checkString(exchange, 'the exchange'),
     routingKey: checkString(routingKey, 'the routing key'),

@@ -14,16 +14,16 @@ export const consumerTolerance: Tolerance = () => part =>
   (types.isDate(part) ? !Number.isNaN(part.getTime()) : typeof (part as { toJSON?: unknown })?.toJSON === 'function');
 
 /** Accepts the parts that the receiver's schema restores. `given` is the schema of a signal or an update. */
-export function toleranceOf(to: string, type: string, given: Schema | undefined): Tolerance {
+export function toleranceOf(to: string, type: string, given: Schema | undefined, message: unknown): Tolerance {
   return body => {
     const schemaOf = definedKinds.get(to.split('/', 1)[0]!);
     const schema = given ?? schemaOf?.(type);
     // A kind that is defined elsewhere may be in a language that has 64-bit integers and bytes.
     if (!schema) return part => !schemaOf && isPortable(part);
     const arrived = trySchema(schema, fromJson(body)) ?? trySchema(schema, JSON.parse(body));
-    // An invalid message is rejected anyway, and an asynchronous schema cannot be asked here.
-    if (!arrived) return () => true;
-    return (part, path) => isDeepStrictEqual(part, path.reduce(fieldOf, arrived.value));
+    // A message that is invalid as it is gets rejected anyway, and an asynchronous schema cannot be asked here.
+    if (!arrived && !trySchema(schema, message)) return () => true;
+    return (part, path) => arrived !== undefined && isDeepStrictEqual(part, path.reduce(fieldOf, arrived.value));
   };
 }
 

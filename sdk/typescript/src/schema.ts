@@ -17,7 +17,8 @@ export type InputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>
 export type OutputOf<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
 
 type Describe = (options: { target: 'draft-2020-12' }) => Record<string, unknown>;
-type Validation<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[]; readonly cause?: unknown };
+type Validation<T> =
+  { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[]; readonly cause?: unknown };
 
 interface Issue {
   readonly message: string;

@@ -75,8 +75,7 @@ export async function serve(service: string, kinds: readonly Kind[], options: Se
   const { concurrency, cache, checkReplay, drainTimeout, exitOnHang, ...client } = tuning;
   const { handleSignals = true, strict, hooks, timeout, deadline, openCallsMax, openBytesMax, ...connection } = client;
   const worker = new Worker(service, kinds, new SocketTransport(connection), options);
-  if (process.env[checkVariable])
-    return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks });
+  if (process.env[checkVariable]) return checkInsteadOfServing(service, kinds, { ...connection, timeout, hooks });
   const refusals = checkCode(kinds, options.log ?? logToStderr);
   if (refusals.size > 0) throw new TypeError([...refusals.values()].join('\n'));
   // Results must not wait behind calls during an alarm. So the first call opens a second connection.

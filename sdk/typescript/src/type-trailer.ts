@@ -7,7 +7,7 @@ const spellings = Array.from({ length: 256 }, (_, byte) =>
   byte.toString(2).padStart(8, '0').replaceAll('0', ' ').replaceAll('1', '\t'),
 );
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder('utf-8', { fatal: true });
 
 /** Returns `json` with a trailer that contains `types`, if there are any. */
 export function withTrailer(json: string, types: unknown): string {
@@ -21,15 +21,16 @@ export function withoutTrailer(body: string): string {
   return body.slice(0, startOfTrailer(body));
 }
 
-/** Returns the parsed JSON of the trailer, or `undefined` if there is no valid one. */
-export function typesIn(body: string): unknown {
+/** Returns the object in the trailer, or `undefined` if there is no valid one. */
+export function typesIn(body: string): object | undefined {
   const start = startOfTrailer(body) + marker.length;
   if (start > body.length) return undefined;
   const bytes = new Uint8Array((body.length - start) / 8);
   for (let bit = 0; start + bit < body.length; bit++)
     if (body.charCodeAt(start + bit) === tab) bytes[bit >> 3]! |= 128 >> (bit & 7);
   try {
-    return JSON.parse(decoder.decode(bytes));
+    const types = JSON.parse(decoder.decode(bytes));
+    return types && typeof types === 'object' && !Array.isArray(types) ? types : undefined;
   } catch {
     return undefined;
   }

@@ -226,10 +226,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
       throw new TypeError(`reminders and timers go to the actor itself: pass the kind '${kind.name}' first`);
     return stub((type, message) => {
       if (!kind.messages.has(type)) throw new TypeError(`the kind '${kind.name}' has no handler '${type}'`);
-      this.record(
-        { ...effect, name: checkString(name, 'the name'), type },
-        outgoing(this.self, type, message).body,
-      );
+      this.record({ ...effect, name: checkString(name, 'the name'), type }, outgoing(this.self, type, message).body);
     });
   }
 

@@ -56,9 +56,7 @@ class Checker {
   readonly report = new StateReport();
   readonly #kinds: Map<string, ActorKind>;
 
-  constructor(
-    kinds: readonly ActorKind[],
-  ) {
+  constructor(kinds: readonly ActorKind[]) {
     this.#kinds = new Map(kinds.map(kind => [kind.name, kind]));
   }
 

@@ -66,11 +66,7 @@ export class Client {
   protected readonly calls: Calls;
   readonly #requests: Requests;
 
-  constructor(
-    via: Transport | Calls,
-    options: ClientOptions = {},
-    environment = realEnvironment,
-  ) {
+  constructor(via: Transport | Calls, options: ClientOptions = {}, environment = realEnvironment) {
     checkStrictOption(options.strict);
     this.calls = via instanceof Calls ? via : new Calls(via, options, environment);
     this.#requests = new Requests(this.calls);
@@ -118,8 +114,7 @@ export class Client {
   send(to: string, type: string, message?: unknown, options?: SendOptions): Promise<void>;
   send(target: Kind | string, idOrType: string, message?: unknown, options?: SendOptions): unknown {
     const requests = this.#requests;
-    if (typeof target === 'string')
-      return requests.send(outgoing(target, idOrType, message), 'change', options);
+    if (typeof target === 'string') return requests.send(outgoing(target, idOrType, message), 'change', options);
     const to = addressOf(target, idOrType);
     return stub((type, body, own: SendOptions | undefined) => {
       const all = message ? { ...(message as SendOptions), ...own } : own;

@@ -17,9 +17,7 @@ const advice = {
 
 /** Builds the `call` items of a client. Mistakes in the program throw at once, so that their stack has its line. */
 export class Requests {
-  constructor(
-    private readonly calls: Calls,
-  ) {}
+  constructor(private readonly calls: Calls) {}
 
   /** Is like `request`, but the call may have a deadline. */
   call<T>(message: Outgoing, nature: Nature, { deadline, ...options }: RequestOptions = {}): Promise<T> {

@@ -99,7 +99,9 @@ export class StepRecorder implements WorkflowContext {
   activity<T>(target: Kind | string, ...args: unknown[]): Wait<T> {
     const all = typeof target === 'string' ? [target, ...args] : [target.name, 'call', ...args];
     const [name, type, message, { within, ...policy } = {}] = all as [string, string, unknown, ActivityOptions?];
-    return this.#request('call', outgoing(name, type, message), { within }, { policy: policyOf(name, policy) });
+    // A name without a slash would count as a queue, whose consumers get no types.
+    const request = { ...outgoing(`${checkString(name, 'the activity')}/`, type, message), to: name };
+    return this.#request('call', request, { within }, { policy: policyOf(name, policy) });
   }
 
   child<T>(workflow: Kind, ...args: unknown[]): Wait<T> {
