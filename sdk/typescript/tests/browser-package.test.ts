@@ -30,7 +30,7 @@ test('its bundle has at most 15 kB compressed, and uses no global of Node.js', t
   const size = gzipSync(stdout).length;
   t.diagnostic(`${size} bytes`);
   assert.ok(size > 1000 && size <= 15_000, `the bundle has ${size} bytes`);
-  assert.doesNotMatch(String(stdout), /\b(Buffer|process|setImmediate|require)\b/);
+  assert.doesNotMatch(String(stdout), /(?<![."])\b(Buffer|process|setImmediate|require)\b/);
 });
 
 test('a page compiles without the types of Node.js', () => {

@@ -53,8 +53,8 @@ allow(chat, { list: 'other', value: '' });
 // @ts-expect-error: a rule names its handlers.
 allow(chat, 'a');
 
-typeOf(await next(client.watch(log, 'a').above({ level: 1 }))).is<string>();
-typeOf(await next(client.read(log, 'a', line))).is<OutputEvent<{ level: number; at?: string | undefined }>>();
+typeOf(await next(client.watch(log, 'a').above({ level: 1 }))).is<Date>();
+typeOf(await next(client.read(log, 'a', line))).is<OutputEvent<{ level: number; at?: Date | undefined }>>();
 // @ts-expect-error: the query needs its input.
 client.watch(log, 'a').above();
 // @ts-expect-error: a message cannot be watched.

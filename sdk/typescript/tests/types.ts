@@ -71,10 +71,10 @@ function empty(turn: Turn<{ count: number }>): void {
 const lamp = client.call(stock, 'lamp');
 typeOf(await lamp.add({ count: 1 }, { key: 'k', timeout: '5s' })).is<number>();
 typeOf(lamp.take()).is<Promise<void>>();
-typeOf(await lamp.order({ id: '1' })).is<{ at: string } | undefined>();
+typeOf(await lamp.order({ id: '1' })).is<{ at: Date } | undefined>();
 typeOf(await lamp.next()).is<number>();
 typeOf(await client.query(stock, 'lamp').above({ min: 1 })).is<boolean>();
-typeOf((await client.query(stock, 'lamp').orders())[0]![1]).is<{ at: string }>();
+typeOf((await client.query(stock, 'lamp').orders())[0]![1]).is<{ at: Date }>();
 typeOf(client.send(stock, 'lamp').add({ count: 1 })).is<Promise<void>>();
 client.find(stock, { index: 'level', value: 'some' });
 // @ts-expect-error: the message is missing.
@@ -143,7 +143,7 @@ const wake = signal('wake');
 export const order = workflow('order', async (w: WorkflowContext<{ stage: string }>, wish: { sku: string }) => {
   await w.call(stock, wish.sku).take({ count: 1 }, { undo: s => s.add({ count: 1 }) });
   const paid = await w.step('charge', async ({ key }) => ({ id: key, at: new Date() }), {
-    undo: ({ result }) => typeOf(result).is<{ id: string; at: string } | undefined>(),
+    undo: ({ result }) => typeOf(result).is<{ id: string; at: Date } | undefined>(),
   });
   typeOf(await w.signal(approve, { within: '24h' })).is<{ by: string } | undefined>();
   typeOf(await w.signal(rate)).is<{ stars: number }>();
@@ -210,7 +210,7 @@ export const lease = workflow('lease', async (w, tenant: string) => {
 // @ts-expect-error: a string in this place is an id.
 workflow('landlord', async w => w.child(lease, 'anna'));
 
-typeOf(await run.update(extend, { days: 1 })).is<string>();
+typeOf(await run.update(extend, { days: 1 })).is<Date>();
 typeOf(await client.updateWithStart(lease, '1', 'anna', resize)).is<number>();
 typeOf((await client.signalWithStart(lease, '1', 'anna', wake)).started).is<boolean>();
 // @ts-expect-error: the update needs its field.
@@ -223,7 +223,7 @@ client.updateWithStart(lease, '1', 'anna', wake);
 const weigh = activity('weigh', async (_, m: { sku: string }) => ({ grams: 1n, label: Buffer.from(m.sku) }));
 const pack = activity('pack', (_, m) => m.count, { input: z.object({ count: z.number().default(1) }) });
 workflow('parcel', async w => {
-  typeOf(await w.activity(weigh, { sku: 'lamp' }, { attempts: 2 })).is<{ grams: string; label: number[] }>();
+  typeOf(await w.activity(weigh, { sku: 'lamp' }, { attempts: 2 })).is<{ grams: bigint; label: Buffer<ArrayBuffer> }>();
   typeOf(await w.activity(pack)).is<number>();
   typeOf(await w.activity(remote<Activity<number, string>>('label'), 7)).is<string>();
   w.onFailure(pack.name, 'call');

@@ -1,13 +1,12 @@
-// Generated values travel through a test node. Each must come back equal, be refused, or without `strict` get a warning.
+// Generated values travel through a test node. Each must come back equal, or be refused.
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
-import { actor, map, signal, update, workflow } from 'posthorn';
+import { activity, actor, map, signal, update, workflow } from 'posthorn';
 import { type TestNode, testNode } from 'posthorn/testing';
 import { StateFormat } from '#internal/actors/state-format.js';
-import { Worker } from '#internal/worker/worker.js';
 
 class Posting {
   cents = 1;
@@ -28,38 +27,35 @@ const scalar = fc.oneof(
   fc.boolean(),
   fc.constant(null),
 );
+const bytes = fc.uint8Array({ maxLength: 2 });
+const typed = fc.oneof(fc.date(), fc.bigInt(), bytes, bytes.map(Buffer.from));
 const unusual = fc.oneof(
-  fc.date(),
-  fc.bigInt(),
-  fc.uint8Array({ maxLength: 2 }),
   fc.float64Array({ maxLength: 2 }),
   fc.constantFrom<unknown>(-0, Number.NaN, '\ud83d', { '\udc00': 1 }, Symbol('s'), () => 1, /a/, Object(1)),
   fc.constantFrom<unknown>(new Posting(), new Refund(), new Hidden(), new Error('no'), new URL('a:b'), new Set([1])),
 );
 
-function valuesOf(strict: boolean): fc.Arbitrary<unknown> {
-  return fc.letrec(tie => ({
-    value: fc.oneof(
-      { maxDepth: 3 },
-      { weight: 6, arbitrary: scalar },
-      { weight: 3, arbitrary: unusual },
-      { weight: 3, arbitrary: fc.array(tie('value'), { maxLength: 3 }) },
-      { weight: 3, arbitrary: fc.dictionary(key, tie('value'), { maxKeys: 3 }) },
-      fc.constant(undefined),
-      fc.sparseArray(tie('value'), { maxLength: 3 }),
-      tie('value').map(inner => new Map([[1, inner]])),
-      tie('value').map(inner => ({ toJSON: () => inner })),
-      tie('value').map(inner => Object.create({ inner })),
-      // Only a strict service looks for these.
-      ...(strict ? [fc.constantFrom<unknown>({ [Symbol('s')]: 1 }, Object.assign([1], { total: 1 }))] : []),
-    ),
-  })).value;
-}
+const values: fc.Arbitrary<unknown> = fc.letrec(tie => ({
+  value: fc.oneof(
+    { maxDepth: 3 },
+    { weight: 6, arbitrary: scalar },
+    { weight: 6, arbitrary: typed },
+    { weight: 3, arbitrary: unusual },
+    { weight: 6, arbitrary: fc.array(tie('value'), { maxLength: 3 }) },
+    { weight: 6, arbitrary: fc.dictionary(key, tie('value'), { maxKeys: 3 }) },
+    fc.constant(undefined),
+    fc.sparseArray(tie('value'), { maxLength: 3 }),
+    tie('value').map(inner => new Map([[1, inner]])),
+    tie('value').map(inner => ({ toJSON: () => inner })),
+    tie('value').map(inner => Object.create({ inner })),
+    fc.constantFrom<unknown>({ [Symbol('s')]: 1 }, Object.assign([1], { total: 1 })),
+  ),
+})).value;
 
-/** Removes the differences that do not count: `undefined` fields, the sign of zero, and a missing prototype. */
+/** Removes the differences that do not count: `undefined` fields, holes, the sign of zero, and a missing prototype. */
 function normal(value: unknown): unknown {
   if (value === 0) return 0;
-  if (Array.isArray(value)) return Object.assign([], value, value.map(normal));
+  if (Array.isArray(value)) return Object.assign([], value, Array.from(value, normal));
   if (typeof value !== 'object' || value === null) return value;
   if (![null, Object.prototype].includes(Object.getPrototypeOf(value))) return value;
   const fields = Reflect.ownKeys(value).map(name => [name, normal(Reflect.get(value, name))]);
@@ -79,6 +75,11 @@ const box = actor('box', {
     store: turn => void Object.assign(turn.state, { value: probe.given }),
     load: turn => see(turn.state.value),
     put: turn => turn.maps.values.set('k', probe.given),
+    change: async turn => {
+      turn.maps.values.set('k', {});
+      Object.assign((await turn.maps.values.get('k'))!, { value: probe.given });
+    },
+    changed: async turn => see(((await turn.maps.values.get('k')) as { value: unknown }).value),
     get: async turn => see(await turn.maps.values.get('k')),
     forward: turn => turn.send(turn.self, 'take', { value: probe.given }),
     take: (_, m: { value: unknown }) => see(m.value),
@@ -87,7 +88,11 @@ const box = actor('box', {
 });
 const offer = signal<{ value: unknown }>('offer');
 const ask = update<object, unknown>('ask');
+const echo = activity('echo', async (_, m: { value: unknown }) => m);
 const flows = {
+  activity: workflow('activity', async w => see((await w.activity(echo, { value: probe.given })).value)),
+  run: workflow('run', async w => see(w.run('make', () => probe.given))),
+  progress: workflow('progress', async w => w.report({ value: probe.given })),
   input: workflow('input', async (_, m: { value: unknown }) => see(m.value)),
   signal: workflow('signal', async w => see((await w.signal(offer)).value)),
   step: workflow('step', async w => see(await w.step('make', () => probe.given, { attempts: 1 }))),
@@ -107,6 +112,17 @@ const routes: Record<string, (node: TestNode, id: string) => Promise<unknown>> =
       .call(box, id)
       .put()
       .then(() => node.call(box, id).get()),
+  'change in a map': async (node, id) => {
+    await node.call(box, id).change();
+    await node.call(box, id).changed();
+  },
+  activity: (node, id) => node.call(flows.activity, id).start({}, soon),
+  'value of w.run': (node, id) => node.call(flows.run, id).start({}, soon),
+  progress: async (node, id) => {
+    await node.call(flows.progress, id).start({}, soon);
+    see(((await node.run(flows.progress, id).progress()) as { value: unknown }).value);
+  },
+  'input of a start': async (node, id) => (await node.start(flows.input, id, { value: probe.given })).result(soon),
   'message of a client': (node, id) => node.call(box, id).take({ value: probe.given }),
   'message of a turn': (node, id) =>
     node
@@ -122,25 +138,20 @@ const routes: Record<string, (node: TestNode, id: string) => Promise<unknown>> =
   'reply to an update': (node, id) => node.updateWithStart(flows.reply, id, {}, ask, {}, soon).then(see),
 };
 
-/** Throws if a value changes in silence, or if one that JSON keeps is refused or warned of. */
-async function checkValues(t: TestContext, strict: boolean, names = Object.keys(routes), seesWarnings = true) {
-  const node = await testNode([box, ...Object.values(flows)], { strict, patience: '30s', log() {} });
+/** Throws if a value changes in silence, or if one that the manual allows is refused. */
+async function checkValues(t: TestContext, names = Object.keys(routes)) {
+  const node = await testNode([box, echo, ...Object.values(flows)], { patience: '30s', log() {} });
   t.after(() => node.close());
-  const warn = t.mock.method(Worker.prototype, 'warn', () => {});
   let count = 0;
-  const property = fc.asyncProperty(fc.constantFrom(...names), valuesOf(strict), async (route, value) => {
-    // A result of `Promise.all` over void functions is accepted, and comes back with nulls.
-    fc.pre(!(Array.isArray(value) && 0 in value && value.every(element => element === undefined)));
+  const property = fc.asyncProperty(fc.constantFrom(...names), values, async (route, value) => {
     Object.assign(probe, { given: value, got: Symbol('nothing has arrived') });
-    warn.mock.resetCalls();
     const travel = async () => routes[route]!(node, String(++count));
     const isRefused = await travel().then(
       () => false,
       () => true,
     );
-    const isReported = isRefused || (seesWarnings && !strict && warn.mock.callCount() > 0);
-    assert.ok(isReported || isDeepStrictEqual(normal(probe.got), normal(value)), 'the value has changed in silence');
-    assert.ok(!isReported || !survivesJson(value), 'plain data was reported');
+    assert.ok(isRefused || isDeepStrictEqual(normal(probe.got), normal(value)), 'the value has changed in silence');
+    assert.ok(!isRefused || value === undefined || !isAllowed(value), 'an allowed value was refused');
   });
   await fc.assert(property, {
     seed: Number(process.env.POSTHORN_TEST_SEED ?? 1),
@@ -149,18 +160,17 @@ async function checkValues(t: TestContext, strict: boolean, names = Object.keys(
   });
 }
 
-function survivesJson(value: unknown): boolean {
-  try {
-    const json = JSON.stringify(value);
-    return !json.includes('\\ud') && isDeepStrictEqual(normal(JSON.parse(json)), normal(value));
-  } catch {
-    return false;
-  }
+function isAllowed(value: unknown): boolean {
+  if (typeof value === 'string') return value.isWellFormed();
+  if (typeof value === 'number' || value instanceof Date) return Number.isFinite(Number(value));
+  if (typeof value === 'function' || typeof value === 'symbol') return false;
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return true;
+  if (Array.isArray(value)) return !('total' in value) && value.every(isAllowed);
+  if (![null, Object.prototype].includes(Object.getPrototypeOf(value))) return false;
+  return Reflect.ownKeys(value).every(name => isAllowed(name) && isAllowed(Reflect.get(value, name)));
 }
 
-test('in a strict service, a value comes back equal or is refused', t => checkValues(t, true));
-
-test('in any other service, a value comes back equal, is refused or gets a warning', t => checkValues(t, false));
+test('a value comes back equal or is refused', t => checkValues(t));
 
 test('the property finds a state that forgets its cleared fields', async t => {
   const { stringify } = StateFormat.prototype;
@@ -171,9 +181,13 @@ test('the property finds a state that forgets its cleared fields', async t => {
       return stringify.apply(this, args).replace(/,?"posthorn.cleared":\[.*?\]/, '');
     },
   );
-  await assert.rejects(checkValues(t, true, ['state']), /changed in silence/);
+  await assert.rejects(checkValues(t, ['state']), /changed in silence/);
 });
 
-test('the property finds a worker that drops its warnings', async t => {
-  await assert.rejects(checkValues(t, false, ['map'], false), /changed in silence/);
+test('the property finds a state that loses its types', async t => {
+  const { stringify } = StateFormat.prototype;
+  t.mock.method(StateFormat.prototype, 'stringify', function (this: StateFormat, state: object, cleared: string[]) {
+    return stringify.call(this, state, cleared).trimEnd();
+  });
+  await assert.rejects(checkValues(t, ['state']), /changed in silence/);
 });
