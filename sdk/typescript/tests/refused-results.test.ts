@@ -28,7 +28,8 @@ for (const restarts of [false, true]) {
     const run = await node.start(order, '1', typed());
     await run.signal(paid, { at: new Date(9) });
     if (restarts) await node.killWorker();
-    await assert.rejects(run.result({ timeout: '2h' }), /on purpose/);
+    await node.advance('2h');
+    await assert.rejects(run.result(), /on purpose/);
     assert.deepEqual(seen, [typed(), typed(), typed(), { at: new Date(9), n: 0 }, typed(), typed()]);
   });
 }

@@ -129,12 +129,12 @@ test('a step finds its function after later events, but a run continues only fro
 
 test('a replay in pages gets the recorded values, order and times', async () => {
   const run = new ScriptedRun(async w => {
-    const values = [w.random(), w.uuid(), typeof w.run('date', () => new Date())];
+    const values = [w.random(), w.uuid(), typeof w.run('time', () => Date.now())];
     return [await Promise.race([w.step('a', () => ''), w.step('b', () => '')]), w.now(), ...values];
   });
   await run.start();
   const { body } = await run.end(5, { body: 'b', at: 5000 });
-  assert.deepEqual([body[0], body[1], body[4]], ['b', 5000, 'object']);
+  assert.deepEqual([body[0], body[1], body[4]], ['b', 5000, 'number']);
   const page = () => ({ history: run.history.splice(0, 2), more: run.history.length > 0 });
   assert.deepEqual((await run.task({ do: 'run', ...page() }, page))[0]!.body, body);
 });
