@@ -97,7 +97,7 @@ for (const fields of [step, call]) {
     const cycle: Plain = {};
     cycle.self = cycle;
     const cases: [unknown, RegExp][] = [
-      [new Response(), /cannot be stored: the result is not JSON: it is of the type Response. Return plain data/],
+      [new Response(), /cannot be stored: the result is not JSON: it is of the type Response.* Return plain data/],
       [cycle, /not JSON: Converting circular/],
       ['x'.repeat(limits.bodyMax), /has 100002 bytes, .* return a reference/],
     ];

@@ -139,9 +139,10 @@ for (const [name, code, reason] of mistakes) {
 
 test('a condition without `await` stops its run at its line', async t => {
   const flow = workflow('flow', async w => {
-    const isApproved: unknown = w.condition(() => false, { within: '1h' }); // forgotten
+    const answers: unknown[] = [];
+    answers.push(w.condition(() => false, { within: '1h' })); // forgotten
     await w.sleep('1s');
-    return isApproved ? 'approved' : 'refused';
+    return answers[0] ? 'approved' : 'refused';
   });
   const node = await virtualNode(t, [flow]);
   await node.start(flow, '1');

@@ -25,7 +25,8 @@ for (const restarts of [false, true]) {
       throw reject('on purpose');
     });
     const node = await virtualNode(t, [order], { checkReplay: false });
-    const run = await node.start(order, '1', typed());
+    await node.send(order, '1').start(typed());
+    const run = node.run(order, '1');
     await run.signal(paid, { at: new Date(9) });
     if (restarts) await node.killWorker();
     await node.advance('2h');

@@ -9,7 +9,7 @@ import { Execution } from '#internal/workflows/execution.js';
 import type { Entry } from '#internal/workflows/history.js';
 import { EntryReader } from '#internal/workflows/notes.js';
 import { billOf, type Change, changes, done, used } from './generated/releases.js';
-import { clock, type Scenario, scenarios, signals, tick, timedKinds } from './generated/timelines.js';
+import { clock, messageOf, type Scenario, scenarios, signals, tick, timedKinds } from './generated/timelines.js';
 
 const parameters = { seed: Number(process.env.PAST_SEED ?? 1), numRuns: Number(process.env.PAST_COUNT ?? 15) };
 let lastId = 0;
@@ -30,7 +30,7 @@ async function play(node: TestNode, { program, ticks, outage }: Scenario, hasFau
     const isDown = hasFaults && outage !== undefined && index >= outage.from && index <= outage.to;
     if (isDown && index === outage.from) await node.killWorker({ downFor: (outage.to - index + 1) * tick });
     await node.advance(begunAt + (index + 0.5) * tick - node.now);
-    for (const [number, name] of sends.entries()) await run.signal(signals[name], index * 10 + number);
+    for (const [number, name] of sends.entries()) await run.signal(signals[name], messageOf(index * 10 + number));
     if (hasFaults && fault && !(isDown && fault === 'killWorker')) await node[fault]();
   }
   return run.result({ timeout: '9m' });

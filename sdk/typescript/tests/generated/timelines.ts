@@ -1,12 +1,18 @@
 // Generates workflows that wait for signals and deadlines, with the times of those signals and of faults.
 
+import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { type Step, signal, type WorkflowContext, workflow } from 'posthorn';
 
 /** Signals are sent in the middle of a tick. The offsets of deadlines keep them apart from those and from each other. */
 export const tick = 10_000;
 const [deadlineOffset, timeoutOffset] = [3000, 70];
-export const signals = { a: signal<number>('a'), b: signal<number>('b') };
+
+/** Each field has a type that JSON lacks. */
+export const messageOf = (n: number) => ({ at: new Date(n), id: BigInt(n) << 64n, bytes: [Uint8Array.of(n)] });
+type Message = ReturnType<typeof messageOf>;
+
+export const signals = { a: signal<Message>('a'), b: signal<Message>('b') };
 
 /** The test sets this to the clock of its node. */
 export const clock = { sleep: (_: number) => Promise.resolve() };
@@ -72,6 +78,13 @@ export function scenarios(hasOutage: boolean): fc.Arbitrary<Scenario> {
   });
 }
 
+/** Throws if a type was lost. */
+function numberOf(value: unknown): number | undefined {
+  const n = (value as Message | undefined)?.at.getTime();
+  if (n !== undefined) assert.deepEqual(value, messageOf(n));
+  return n;
+}
+
 async function interpret(w: WorkflowContext, { hasSlowFunctions, deadlines, statements }: Program): Promise<string[]> {
   const sleeps = deadlines.map(ticks => w.sleep(ticks * tick + deadlineOffset));
   const later = (ticks: number) => ticks * tick + timeoutOffset;
@@ -84,10 +97,14 @@ async function interpret(w: WorkflowContext, { hasSlowFunctions, deadlines, stat
   for (const { sources, isLoop, pause } of statements) {
     for (let goesOn = true; goesOn; ) {
       const { key, value } = await w.any(sources.map(stepOf));
-      seen.push(`${JSON.stringify(sources[key])} ${value}`);
+      seen.push(`${JSON.stringify(sources[key])} ${numberOf(value)}`);
       goesOn = isLoop && value !== undefined;
       if (pause === undefined) continue;
-      await w.step('work', () => (hasSlowFunctions ? clock.sleep(later(2 * pause)) : undefined));
+      const result = await w.step('work', [value], async given => {
+        if (hasSlowFunctions) await clock.sleep(later(2 * pause));
+        return given;
+      });
+      seen.push(`result ${numberOf(result)}`);
       if (!hasSlowFunctions) await w.sleep(later(pause));
     }
   }
