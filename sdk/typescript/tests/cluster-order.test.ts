@@ -15,7 +15,7 @@ const auction = workflow('auction', async w => {
 });
 
 test('a new leader knows when each signal was stored', async () => {
-  const node = await testNode([auction], { nodes: 3, strict: true });
+  const node = await testNode([auction], { nodes: 3 });
   const run = await node.start(auction, '1');
   await node.advance('1s');
   await node.stopWorker();

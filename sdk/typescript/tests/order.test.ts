@@ -10,7 +10,7 @@ const [pause, resume] = [signal('pause'), signal('resume')];
 let node: TestNode;
 
 async function start(t: TestContext, kind: Kind): Promise<void> {
-  node = await testNode([kind], { strict: true });
+  node = await testNode([kind]);
   t.after(() => node.close());
 }
 

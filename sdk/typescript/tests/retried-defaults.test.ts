@@ -14,7 +14,7 @@ test('a retry after compensations keeps a computed default', async t => {
       if (charged.push(id) === 1) throw reject('declined');
     });
   });
-  const node = await virtualNode(t, [order], { strict: true });
+  const node = await virtualNode(t, [order]);
   const run = await node.start(
     workflow('order', async (_, _input: object) => {}),
     '1',

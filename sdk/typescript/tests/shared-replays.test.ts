@@ -168,6 +168,15 @@ for (const [what, make] of Object.entries(counters)) {
   });
 }
 
+test('undos share a replay if they get a changing value as an argument', async t => {
+  const replays = await compensated(t, async w => {
+    const state = { n: 0 };
+    for (; state.n < count; state.n++) await w.step('part', [state], () => {}, { undo: ({ n }) => seen.push(n) });
+  });
+  assert.deepEqual(seen.splice(0), numbers.toReversed());
+  assert.ok(replays <= 3, `${replays} replays`);
+});
+
 test('a compensation does not see the changes of another', async t => {
   await compensated(t, async w => {
     let undone = 0;
