@@ -3,9 +3,11 @@
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field, make_dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
+from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import uuid4
+from zoneinfo import ZoneInfo
 
 from hypothesis import strategies as st
 
@@ -42,8 +44,18 @@ class Case:
     schema: Schema = field(default_factory=Schema)
 
 
-def charge(cents: int, reference: str) -> str:
-    return reference
+charged: list[str] = []
+"""The references of all attempts."""
+
+
+def receipt_of(reference: str) -> list[object]:
+    """JSON alone would bring none of the further parts back."""
+    return [reference, datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin")), Decimal("1.50"), b"\xff", (2**70, {1})]
+
+
+def charge(cents: int, reference: str) -> Any:
+    charged.append(reference)
+    return receipt_of(reference)
 
 
 class Interpreter:
@@ -56,11 +68,16 @@ class Interpreter:
         self.deadlines = [w.sleep(times[0]), w.sleep_until(w.now() + timedelta(seconds=times[1]))]
 
     def add(self, *entry: object) -> None:
-        self.log.append(entry)
+        self.log.append([*entry])
         self.w.report(self.log)
 
     def take(self, name: str, usage: Any) -> None:
         self.add(name, usage and usage.cents, usage and getattr(usage, self.case.schema.discount[0], 0))
+
+    async def pay(self, cents: int, reference: str) -> Any:
+        receipt = await self.w.step(charge, cents, reference)
+        assert repr(receipt) == repr(receipt_of(receipt[0]))
+        return receipt[0]
 
     async def first(self, operation: Operation) -> Any:
         """Returns the next signal before a deadline, or `None`."""
@@ -77,7 +94,7 @@ class Interpreter:
     async def collect_and_charge(self, operation: Operation) -> None:
         while usage := await self.first(operation):
             # The reference is a computed default, so it differs between two plays.
-            self.add("same reference", await self.w.step(charge, 0, usage.reference) == usage.reference)
+            self.add("same reference", await self.pay(0, usage.reference) == usage.reference)
 
     async def earlier_deadline(self, operation: Operation) -> None:
         steps = self.deadlines[:: 1 if operation.number else -1]
@@ -90,7 +107,7 @@ class Interpreter:
         step.cancel()
 
     async def charge(self, operation: Operation) -> None:
-        self.add("charged", operation.number, await self.w.step(charge, operation.number, str(operation.number)))
+        self.add("charged", await self.pay(operation.number, str(operation.number)))
 
     async def signal_with_timeout(self, operation: Operation) -> None:
         self.take("in time", await self.w.signal(self.signals[operation.signals[0]], timeout=TIMEOUT))
@@ -121,7 +138,7 @@ def workflow_of(case: Case) -> Any:
             await getattr(interpreter, operation.name)(operation)
         # The run outlives all signals, which it would otherwise refuse.
         await w.sleep((LAST_MINUTE + 1) * MINUTE)
-        return [list(entry) for entry in interpreter.log]
+        return interpreter.log
 
     return generated
 

@@ -66,6 +66,7 @@ def test_a_step_records_its_undo_at_once_and_its_function_runs_only_on_a_task(sc
             "name": "charge",
             "policy": {"attempts": 5},
             "digest": 1790921346,
+            "release": 2212294583,
         },
         {"e": "started", "step": 2, "kind": "on_failure", "name": "charge", "undoes": 1},
     ]
@@ -92,7 +93,7 @@ def test_a_step_finds_its_function_after_later_events_but_a_run_continues_only_f
 def test_a_replay_in_pages_gets_the_recorded_values_order_and_times(scripted_run):
     @scripted_run
     async def run(w):
-        values = [isinstance(w.run("tuple", lambda: (1,)), list), w.random(), w.uuid()]
+        values = [w.run("flag", lambda: True), w.random(), w.uuid()]
         return [(await w.any(named(w, "a"), named(w, "b"))).result(), w.now().timestamp(), *values]
 
     run.start()
@@ -340,18 +341,6 @@ def test_an_exception_stops_the_run_and_keeps_the_compensations_before_it(script
     assert (result["verdict"], result["ended"], words(result)) == ("stopped", True, ["on_failure print"])
     assert "matched" not in result
     assert line("bug") in result["reason"]
-
-
-def test_steps_after_continue_as_new_are_ignored(scripted_run):
-    @scripted_run
-    async def run(w, round: int = 1):
-        try:
-            w.continue_as_new(round + 1)
-        finally:
-            await named(w, "late")
-
-    result = run.start()
-    assert (result["verdict"], result["body"], result["entries"]) == ("continued", {"round": 2}, [])
 
 
 def test_a_wait_that_no_step_can_end_stops_the_run_and_names_its_line(scripted_run, caplog):

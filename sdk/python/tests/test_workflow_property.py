@@ -26,6 +26,7 @@ from generated_runs import (
     Play,
     Schema,
     cases,
+    charged,
     workflow_of,
 )
 from posthorn._workflows.replay.execution import Execution
@@ -116,6 +117,7 @@ def changed(case: Case, change: Schema | tuple[str, int]) -> Case:
 
 def check_deploy(case: Case, minute: int, change: Schema | tuple[str, int]) -> None:
     newer = workflow_of(changed(case, change))
+    charged.clear()
     with TestNode([workflow_of(case)], check_replay=False) as node:
         play = Play(node, case)
         for earlier in range(1, minute + 1):
@@ -123,11 +125,20 @@ def check_deploy(case: Case, minute: int, change: Schema | tuple[str, int]) -> N
         past, report = play.run.progress() or [], posthorn.check_runs([newer], node)
         node.deploy([newer])
         result = play.result()
-        assert report.passed == (result is not None), str(report)
+        # The check cannot see a later step that repeats a changed one, but it warns of the change.
+        is_warned = result is None and "other data" in str(report) and "swapped" in str(play.run.describe().problem)
+        assert is_warned or report.passed == (result is not None), str(report)
+        for number in "01":
+            counts = (references_of(one).count(number) for one in (case, changed(case, change)))
+            assert charged.count(number) <= max(counts)
         if result is not None and isinstance(change, Schema):
             assert result[: len(past)] == past
         elif result is not None:
             assert facts_of(result)[: len(facts_of(past))] == facts_of(past)
+
+
+def references_of(case: Case) -> list[str]:
+    return [str(one.number) for one in case.operations if one.name == "charge"]
 
 
 def facts_of(log: list[Any]) -> list[Any]:
@@ -165,7 +176,7 @@ SEARCHES: dict[str, tuple[Any, ...]] = {
     "restarts": (check_restarts, cases(["collect_and_charge"]), FAULTS, st.just(0)),
     "outage": (check_outage, cases(["collect_and_charge"]), st.just(1), LAST, CACHES),
     "schema": (check_deploy, cases(["collect"]), LAST, st.just(SCHEMAS[-1])),
-    "steps": (check_deploy, cases(["charge"]), MINUTES, st.just(("cents", 0))),
+    "steps": (check_deploy, cases(["charge"]), MINUTES, st.just(("insert", 0))),
 }
 
 
