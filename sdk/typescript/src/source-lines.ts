@@ -46,11 +46,6 @@ export function lineOfCaller(error = new Error()): string | undefined {
   return lineOfFrame(frames.find(one => !one.includes('node_modules')) ?? frames[0]);
 }
 
-/** Returns the same for each of the user's frames, including those of the async functions that await the code. */
-export function linesOfCallers(error: Error): string[] {
-  return userFrames(error).flatMap(frame => lineOfFrame(frame) ?? []);
-}
-
 /** Returns `file:line:column` of a function's definition. It starts V8's debugger, once for each function object. */
 export function lineOfFunction(code: UserFunction): string | undefined {
   if (!definitions.has(code)) {

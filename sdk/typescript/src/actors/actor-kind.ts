@@ -28,6 +28,7 @@ export interface Handler {
   /** The object that contains the handler, and is its `this`. */
   readonly owner: object;
   readonly schema: Schema | undefined;
+  readonly isAsync: boolean;
   /** It is `async`, or has returned a promise before. */
   awaits: boolean;
 }
@@ -169,7 +170,8 @@ function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<st
       if (type === 'then' || type === 'toJSON') throw new TypeError(`a handler cannot have the name '${type}'`);
       if (schema && !schema['~standard'])
         throw new TypeError(`the schema of '${type}' does not implement Standard Schema`);
-      return [type, { code, owner, schema, awaits: types.isAsyncFunction(code) }];
+      const isAsync = types.isAsyncFunction(code);
+      return [type, { code, owner, schema, isAsync, awaits: isAsync }];
     }),
   );
 }

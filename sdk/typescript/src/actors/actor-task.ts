@@ -163,7 +163,7 @@ function invoke(handler: Handler, turn: TurnRecorder, input: unknown): unknown {
   // A handler that returns no promise has awaited nothing. So each `await` or `then` in it goes on after the turn.
   let leavesWork = false;
   const onPromise = (_: unknown, parent: unknown) => (leavesWork ||= parent !== undefined);
-  const stop = !awaits && turn.of === 'turn' && seesPromises ? promiseHooks.onInit(onPromise) : undefined;
+  const stop = !handler.isAsync && turn.of === 'turn' && seesPromises ? promiseHooks.onInit(onPromise) : undefined;
   let result: unknown;
   try {
     result = runInScope(turn, awaits, () =>
@@ -173,7 +173,7 @@ function invoke(handler: Handler, turn: TurnRecorder, input: unknown): unknown {
     stop?.();
   }
   handler.awaits ||= isThenable(result);
-  if (leavesWork && !handler.awaits) throw new TypeError(unawaitedWork);
+  if (leavesWork && !isThenable(result)) throw new TypeError(unawaitedWork);
   return result;
 }
 
