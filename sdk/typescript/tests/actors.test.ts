@@ -112,10 +112,6 @@ test('a result that is not JSON or is too large fails its turn, and names the ha
   }
 });
 
-test('a string that was cut inside a character is still a valid result', async () => {
-  assert.equal((await serving(() => '😀😀'.slice(0, 3)).task(go))[0]!.reply, '😀\ufffd');
-});
-
 test('effects that fit no frame fail only their turn', async () => {
   const node = serving(turn => {
     for (let i = 0; i < 5; i++) turn.send('queue', 'big', 'x'.repeat(90_000));

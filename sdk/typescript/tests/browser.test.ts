@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { allow, PosthornError } from 'posthorn';
-import { type ConnectOptions, connect, remote } from 'posthorn/browser';
+import { type Actor, type ConnectOptions, connect, remote } from 'posthorn/browser';
 import WebSocket from 'ws';
 import type { Item } from '#internal/wire/items.js';
 import * as app from './chat.js';
@@ -157,4 +157,18 @@ test('with a real node, it goes on through the expiry of its token and a kill', 
   assert.equal((await client.count(chat, lobby)).count, 1);
   await (await client.start(answer, 'a.2', [])).cancel();
   await assert.rejects(all(client.read(answer, 'a.2', text)), /the run 'answer\/a.2' was cancelled/);
+});
+
+test('a message and its reply keep their dates, bigints and bytes', async t => {
+  let body: unknown;
+  const server = await listen(t, 0, item => {
+    [body] = item.b!;
+    push(server.sockets.at(-1)!, { t: 'reply', id: item.id, body: new Uint8Array(body as Uint8Array) });
+  });
+  const client = await connected(t, { url: server.url, token: async () => 'token' });
+  const echo = remote<Actor<{ echo(m: unknown): unknown }>>('echo');
+  const value = { at: new Date(0), id: 5n, key: Uint8Array.of(1) };
+  assert.deepEqual(await client.call(echo, '1').echo(value), value);
+  assert.deepEqual(JSON.parse(String(body)), { at: value.at.toISOString(), id: '5', key: [1] });
+  assert.throws(() => client.call(echo, '1').echo(new URL('a:b')), /an instance of URL/);
 });

@@ -88,7 +88,7 @@ test('an import names each bad line by its number, and stores the others', async
     report.failed.map(({ line, outcome }) => `${line} ${outcome}`),
     [3, 4, 5, 6, 7, 8, 9, 10].map(line => `${line} invalid`),
   );
-  const reasons = [/JSON/, /'cents' is a string/, /NaN/, /balance/, /would round/, /version/, /3 MiB/];
+  const reasons = [/JSON/, /'cents' is a string/, /NaN/, /balance/, /'cents' is a bigint/, /version/, /3 MiB/];
   for (const [at, reason] of reasons.entries()) assert.match(report.failed[at]!.reason, reason);
   assert.deepEqual(
     [await node.state(account, 'empty'), (await node.count(account)).count, node.lines],

@@ -21,6 +21,7 @@ import { z } from 'zod';
 import { Client } from '#internal/client/client.js';
 import { realEnvironment } from '#internal/environment.js';
 import { Pending } from '#internal/pending.js';
+import { Warnings } from '#internal/warnings.js';
 import { lineOf, type Plain, ScriptedNode, ScriptedWorker } from './scripted-node.js';
 
 const line = (mark: string) => lineOf('turn-values.test.ts', mark);
@@ -90,6 +91,19 @@ test('plain data passes, also from another realm or without a prototype', async 
   const value = [runInNewContext('({ a: [1] })'), bare, { a: undefined }, -0, JSON.parse('{"__proto__":1}'), '\\ud800'];
   const [result] = await serving(() => value).task(go());
   assert.equal(JSON.stringify(result!.reply), '[{"a":[1]},{"a":1},{},0,{"__proto__":1},"\\\\ud800"]');
+});
+
+test('a warning is logged once, and is sent on each connection', () => {
+  const [log, sent]: [string[], Plain[]] = [[], []];
+  const warnings = new Warnings(text => log.push(text));
+  for (let round = 0; round < 2; round++) {
+    warnings.add('a', 'text', 'stalled_run');
+    warnings.onConnection(item => sent.push(item));
+  }
+  const item = { t: 'warning', kind: 'a', text: 'text', problem: 'stalled_run' };
+  assert.deepEqual([log, sent], [["warning for 'a': text"], [item, item]]);
+  for (let number = 0; number < 1000; number++) warnings.add('a', String(number), 'unread_signal');
+  assert.deepEqual([log.length, sent.length], [257, 257]);
 });
 
 test('the option strict is accepted, and cannot be false', async () => {
