@@ -78,6 +78,7 @@ def result_of(case: Case, before_minute: Callable[[Play, int], object] | None = 
             before_minute(play, LAST_MINUTE + 1)
         result = play.result()
         assert result is not None, play.run.describe().problem
+        assert ["same reference", False] not in result
         return result
 
 
@@ -111,7 +112,8 @@ def changed(case: Case, change: Schema | tuple[str, int]) -> Case:
     elif change[0] == "remove":
         del operations[index]
     else:
-        operations = [one._replace(number=one.number + 5) if one.name == "charge" else one for one in operations]
+        numbers = (1, 0) if change[0] == "swap" else (5, 6)
+        operations = [one._replace(number=numbers[one.number]) if one.name == "charge" else one for one in operations]
     return replace(case, operations=operations)
 
 
@@ -148,7 +150,7 @@ def facts_of(log: list[Any]) -> list[Any]:
 
 FAULTS = st.dictionaries(MINUTES, st.sampled_from(["kill_worker", "crash", "restart"]), max_size=3)
 CACHES = st.sampled_from([0, 10])
-STEP_CHANGES = st.tuples(st.sampled_from(["cents", "insert", "remove"]), st.integers(0, 4))
+STEP_CHANGES = st.tuples(st.sampled_from(["cents", "swap", "insert", "remove"]), st.integers(0, 4))
 PROPERTIES: dict[str, tuple[Any, ...]] = {
     "restarts": (check_restarts, cases(WITH_ANY_DEADLINES), FAULTS, CACHES),
     "outage": (check_outage, cases(WITH_FIRST_DEADLINES), MINUTES, MINUTES, CACHES),
@@ -172,11 +174,12 @@ def test_after_a_change_a_run_has_the_same_past_or_stops_as_the_check_has_said(c
 
 # Each example starts a node, so the search for a planted defect draws only from the part that can show it.
 LAST = st.just(LAST_MINUTE)
+TWO_CHARGES = Case([Operation("charge", 0), Operation("collect"), Operation("charge", 1)], (2, 2), [])
 SEARCHES: dict[str, tuple[Any, ...]] = {
     "restarts": (check_restarts, cases(["collect_and_charge"]), FAULTS, st.just(0)),
     "outage": (check_outage, cases(["collect_and_charge"]), st.just(1), LAST, CACHES),
     "schema": (check_deploy, cases(["collect"]), LAST, st.just(SCHEMAS[-1])),
-    "steps": (check_deploy, cases(["charge"]), MINUTES, st.just(("insert", 0))),
+    "steps": (check_deploy, st.just(TWO_CHARGES), st.just(1), st.just(("swap", 0))),
 }
 
 
