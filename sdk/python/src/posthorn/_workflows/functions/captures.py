@@ -37,7 +37,7 @@ class Captures:
         self._fingerprint = 0
         self._alive: dict[int, object] = {}
         self._bound: Callable[..., Any] | None = None
-        # Each has the function's own cell and its first value, by the id of the workflow's cell.
+        # The own cells of the bound function and their first values, by the ids of the workflow's cells.
         self._copies: dict[int, CellType] = {}
         self._first_values: dict[int, object] = {}
 
@@ -121,7 +121,7 @@ class Captures:
         cells = tuple(self._copies.get(id(cell), cell) for cell in function.__closure__ or ())
         copy = FunctionType(function.__code__, function.__globals__, function.__name__, function.__defaults__, cells)
         copy.__kwdefaults__, copy.__dict__ = function.__kwdefaults__, function.__dict__
-        copy.__annotations__, copy.__qualname__ = {}, function.__qualname__
+        copy.__qualname__ = function.__qualname__
         return copy
 
 
