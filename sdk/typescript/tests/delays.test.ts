@@ -12,10 +12,7 @@ const child = workflow('child', async () => {});
 const delay = '2s';
 
 async function firstResult(code: (w: WorkflowContext) => unknown) {
-  const worker = new ScriptedWorker(
-    workflow('flow', async w => void code(w)),
-    { strict: true },
-  );
+  const worker = new ScriptedWorker(workflow('flow', async w => void code(w)));
   return (await worker.task({ do: 'run', history: [{ e: 'begun', at: 1, body: {} }] }))[0]!;
 }
 

@@ -30,7 +30,7 @@ const changes = `
   const mail = () => ++mails;
   const oldFlow = workflow('flow', async w => { await w.sleep('1m'); });
   const flow = workflow('flow', async w => { ${cellOf('workflow-changes', 'if (w.version')} await w.sleep('1m'); });
-  const node = await testNode([stock, oldSale, oldFlow], { strict: true });
+  const node = await testNode([stock, oldSale, oldFlow]);
   await assert.rejects(node.call(stock, 'lamp').add({ count: '5' as never }), /invalid count/);
   await node.call(oldSale, '1').place();
   const run = await node.start(oldFlow, 'old');
@@ -58,7 +58,7 @@ test('the examples of the README and the manual compile and run', async t => {
     import { cart } from './cart.ts';
     import { order } from './order.ts';
     import { stock } from './stock.ts';
-    const app = await serve('shop', [stock, cart, order], { strict: true });
+    const app = await serve('shop', [stock, cart, order]);
     await import('./client.ts');
     await import('./buy.ts');
     await app.call(cart, 'anna').put({ sku: 'lamp', count: 2 });

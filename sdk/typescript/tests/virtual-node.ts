@@ -2,14 +2,14 @@ import type { TestContext } from 'node:test';
 import type { Kind } from 'posthorn';
 import { type TestNode, type TestOptions, testNode } from 'posthorn/testing';
 
-/** Starts a strict test node for one test, and collects its log. */
+/** Starts a test node for one test, and collects its log. */
 export async function virtualNode(
   t: TestContext,
   kinds: Kind[],
   options: TestOptions = {},
 ): Promise<TestNode & { lines: string[] }> {
   const lines: string[] = [];
-  const node = await testNode(kinds, { strict: true, patience: '30s', log: line => lines.push(line), ...options });
+  const node = await testNode(kinds, { patience: '30s', log: line => lines.push(line), ...options });
   t.after(() => node.close());
   return Object.assign(node, { lines });
 }

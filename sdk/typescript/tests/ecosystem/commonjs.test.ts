@@ -53,7 +53,7 @@ test('Jest with its defaults runs a test node and a worker', async t => {
     const { testNode } = require('posthorn/testing');
     test('a worker', async () => {
       const box = actor('box', { on: { take: () => Promise.reject(reject('empty', { code: 'empty', data: [1] })) } });
-      const app = await serve('box', [box], { strict: true });
+      const app = await serve('box', [box]);
       const error = await app.call(box, 'a').take().catch(caught => caught);
       await app.close();
       expect(error).toBeInstanceOf(PosthornError);
@@ -67,7 +67,7 @@ test('Jest with its defaults runs a test node and a worker', async t => {
         await w.condition(() => count > 0);
         w.step('forgotten', () => {});
       });
-      const node = await testNode([flow], { strict: true, patience: '30s', log() {} });
+      const node = await testNode([flow], { patience: '30s', log() {} });
       await node.signalWithStart(flow, '1', {}, go);
       const [{ reason }] = await node.problems();
       await node.close();

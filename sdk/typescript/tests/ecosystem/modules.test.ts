@@ -145,7 +145,7 @@ test('pino logs a line of a workflow once', async () => {
       await w.sleep('1m');
       loggerOf(w).info('after');
     });
-    const node = await testNode([flow], { strict: true, patience: '30s' });
+    const node = await testNode([flow], { patience: '30s' });
     const run = await node.start(flow, '1');
     await node.killWorker();
     await run.result();
