@@ -53,11 +53,10 @@ test('a rejection or an invalid input is not retried', async t => {
   assert.throws(() => activity('a', () => {}, { limit: 'x' } as ActivitySettings), /limit/);
 });
 
-test('a bigint travels as a string, and bytes as an array', async t => {
+test('a bigint and bytes come back as such', async t => {
   const values = [2n ** 63n, Buffer.from([1, 255]), { a: Uint8Array.of(7) }, new Uint8Array(), undefined];
   const { start } = await served(t, (_, n) => values[n]);
-  for (const [n, expected] of ['9223372036854775808', [1, 255], { a: [7] }, [], undefined].entries())
-    assert.deepEqual(await (await start(n)).result(), expected);
+  for (const [n, expected] of values.entries()) assert.deepEqual(await (await start(n)).result(), expected);
 });
 
 test('an attempt is aborted at its timeout, a missed heartbeat or the deadline of its call', async t => {

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import * as own from 'posthorn';
 import { z } from 'zod';
 import { lineOf } from './scripted-node.js';
-import { problemsOf, virtualNode } from './virtual-node.js';
+import { virtualNode } from './virtual-node.js';
 
 const other: typeof own = createRequire(import.meta.url)('posthorn');
 
@@ -53,8 +53,8 @@ test('a worker serves the kinds, signals and updates of another copy', async t =
 });
 
 test('a kind of another copy keeps the line of its definition', async t => {
-  const state = { at: new Date() as never };
-  const odd = other.actor('odd', { state, on: { go() {} } }); // defined
-  const node = await virtualNode(t, [odd], { strict: false });
-  assert.match(await problemsOf(node), lineOf('copies.test.ts', 'defined'));
+  const odd = other.actor('odd', { on: { go: new Proxy(() => {}, {}) } }); // defined
+  // The code check logs that it cannot read a proxy.
+  const node = await virtualNode(t, [odd]);
+  assert.match(node.lines.join(), lineOf('copies.test.ts', 'defined'));
 });
