@@ -180,6 +180,11 @@ message_handler::answer actor_handler::take_deferred_reply(request& asked, std::
 message_handler::answer actor_handler::compute(request& asked, const actor_kind::handler* handle) {
   if (actor_.remote) [[unlikely]] {
     if (actor_.worker != nullptr) return compute_in_worker(asked);
+    const auto trace = actor_.trace_of_steps(actor_.trace_of(asked.message));
+    if (const auto waits =
+            actor_.remote->prepare_turn(asked, asked.message, asked.when, trace ? &*trace : nullptr);
+        waits != turn_wait::none)
+      return handling::waiting_for(waits);
     return actor_.run_turn(
         asked, [this](raw_turn& turn, std::span<const std::byte>, body_format) { actor_.remote->run(turn); });
   }

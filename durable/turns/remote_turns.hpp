@@ -69,6 +69,12 @@ public:
   [[nodiscard]] virtual remote_actor* as_actor() noexcept { return nullptr; }
   // Takes what workers have sent.
   [[nodiscard]] virtual news poll() = 0;
+  // Lets a run ask its worker, or start an attempt, before the turn of an admitted message. That turn follows only if this
+  // returns `none`. `trace` is that of the turn, and may be null.
+  [[nodiscard]] virtual turn_wait prepare_turn(const requests::call& /*asked*/, const delivery& /*message*/,
+                                               const occasion& /*when*/, const trace_context* /*trace*/) {
+    return turn_wait::none;
+  }
   // Takes the place of the kind's handler.
   virtual void run(raw_turn& turn) = 0;
   // Adds what the attempts of a run's functions have written.

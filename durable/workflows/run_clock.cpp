@@ -7,23 +7,22 @@
 namespace posthorn::workflows {
 
 std::int64_t run_clock::ahead() const {
-  const auto& in = turn_.context();
-  return in.writes.group() == group_id{} ? 0 : in.node.clock.cluster_ahead();
+  return writes_.group() == group_id{} ? 0 : node_.clock.cluster_ahead();
 }
 
-std::int64_t run_clock::now() const { return turn_.context().when.now + ahead(); }
+std::int64_t run_clock::now() const { return when_.now + ahead(); }
+
+std::int64_t run_clock::date() const { return node_.clock.date_of(when_.now); }
 
 std::int64_t run_clock::arrival() const {
-  const auto& in = turn_.context();
   // The mailbox is empty if the message is a result that an activity has offered.
-  if (in.when.box != nullptr && in.when.box->whole_count() == 0) return now();
-  const auto time = arrival_of(turn_.message(), in.message.expires_at);
-  return time == 0 ? 0 : std::min(time, in.when.now) + ahead();
+  if (when_.box != nullptr && when_.box->whole_count() == 0) return now();
+  const auto time = arrival_of(*message_.message, message_.expires_at);
+  return time == 0 ? 0 : std::min(time, when_.now) + ahead();
 }
 
 std::int64_t run_clock::deadline_of(const step_spec& step) const {
-  if (step.until != 0)
-    return turn_.context().node.clock.is_date_confirmed() ? time_of(step.until) : INT64_MAX;
+  if (step.until != 0) return node_.clock.is_date_confirmed() ? time_of(step.until) : INT64_MAX;
   if (step.due_on_clock == 0) return INT64_MAX;
   // The clock may have been replaced, as when a cluster adopts a run. So the date has to agree.
   return std::max(step.due_on_clock,

@@ -14,8 +14,6 @@
 #include "durable/workflows/step_outputs.hpp"
 #include "mailbox/message/properties.hpp"
 
-#include <algorithm>
-
 namespace posthorn::workflows {
 
 namespace {
@@ -176,7 +174,7 @@ void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {
 
 bool take_run_command(raw_turn& turn, const workflow_definition& workflow, std::string_view type,
                       std::span<const std::byte> body, run_host* host) {
-  if (std::ranges::find(run_command_types, type) == run_command_types.end()) return false;
+  if (!is_run_command(type)) return false;
   run_history history{turn};
   run_steps steps{turn, history};
   run_turn{run_part{turn, workflow, host, history, steps}}.on_command(type, body);

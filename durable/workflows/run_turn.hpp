@@ -21,6 +21,7 @@
 
 #include "durable/workflows/run_part.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace posthorn::workflows {
@@ -28,6 +29,10 @@ namespace posthorn::workflows {
 inline constexpr std::array run_command_types{
     requests::step_reply_type, requests::cancel_type, requests::terminate_type, requests::skip_type,
     requests::retry_type,      requests::join_type,   requests::start_type,     requests::reset_type};
+
+[[nodiscard]] inline bool is_run_command(std::string_view type) {
+  return std::ranges::find(run_command_types, type) != run_command_types.end();
+}
 
 // In these two, a host takes the place of the workflow's code.
 // Runs the turn of a message with one of `run_command_types`. Returns false for any other type.

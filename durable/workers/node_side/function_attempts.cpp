@@ -133,8 +133,28 @@ void function_attempts::on_progress(function& own, attempt& current, const field
 void function_attempts::start_attempt(workflows::function_call& call, const std::string& id,
                                       const workflows::step_spec& spec, calls::limit_use limit,
                                       const workflows::run_code* code) {
+  submit(static_cast<function&>(call), id, spec, std::move(limit), place_of_(code),
+         now_.turn->context().trace);
+}
+
+bool function_attempts::try_dispatch(workflows::function_call& call, const std::string& id,
+                                     const workflows::step_spec& spec, const workflows::run_code& code,
+                                     const trace_context* trace) {
   auto& own = static_cast<function&>(call);
-  const auto place = place_of_(code);
+  const auto& so_far = own.attempts.state.so_far();
+  if (!own.attempts.is_due() || !own.attempts.pending().reason.empty() || so_far.may_have_effect ||
+      own.needs_history || own.heartbeat || !own.stop_reason.empty())
+    return false;
+  own.set_rules(spec);
+  calls::limit_use limit{spec.options, spec.name, channel_.actor.kind->name};
+  if (own.attempts.decide(limit).what != calls::decision::type::start) return false;
+  submit(own, id, spec, std::move(limit), place_of_(&code), trace);
+  return true;
+}
+
+void function_attempts::submit(function& own, const std::string& id, const workflows::step_spec& spec,
+                               calls::limit_use limit, const execution_place& place,
+                               const trace_context* trace) {
   own.name = spec.name;
   const auto& so_far = own.attempts.state.so_far();
   const auto earlier = so_far.failed + so_far.lost;
@@ -143,7 +163,7 @@ void function_attempts::start_attempt(workflows::function_call& call, const std:
   task.head["step"] = spec.function_step;
   task.head["key"] = key_of_function(run, spec);
   task.head["attempts"] = earlier;
-  if (const auto* const trace = now_.turn->context().trace) task.head["traceparent"] = trace->traceparent();
+  if (trace != nullptr) task.head["traceparent"] = trace->traceparent();
   const auto shared = std::make_shared<attempt>();
   auto& next = *shared;
   next.counts_after_stop = true;

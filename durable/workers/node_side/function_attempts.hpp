@@ -31,6 +31,11 @@ public:
 
   void start_attempt(workflows::function_call& call, const std::string& id, const workflows::step_spec& spec,
                      calls::limit_use limit, const workflows::run_code* code) override;
+  // Starts the first attempt of an open function without a turn. Returns false if only a turn can go on, as when the
+  // function needs a permit, or has had an attempt.
+  [[nodiscard]] bool try_dispatch(workflows::function_call& call, const std::string& id,
+                                  const workflows::step_spec& spec, const workflows::run_code& code,
+                                  const trace_context* trace);
   // The functions that a replay did not reach are tried again. Returns true if the code hung in that replay.
   bool drop_stopped();
   // Returns false while the store does not know what became of an attempt that has timed out.
@@ -66,6 +71,8 @@ private:
                                                       const delivery& message) override;
   void on_woken(workflows::function_call& call) override;
   [[nodiscard]] std::uint64_t id_of_shared();
+  void submit(function& own, const std::string& id, const workflows::step_spec& spec, calls::limit_use limit,
+              const execution_place& place, const trace_context* trace);
   void add_history(const workflows::step_spec& spec, attempt& next, item& task);
   void on_read(attempt& current, const task_event& read);
   void add_heartbeats(const calls::record& so_far, const workflows::step_spec& spec, attempt& next,

@@ -10,11 +10,20 @@ namespace posthorn::workers {
 
 using workflows::history_entry;
 
-bool remote_execution::try_replay(std::vector<history_entry> history, std::int64_t now) {
-  std::uint64_t fingerprint = is_probe_ ? 1 : 0;
+run_question run_question::for_replay(std::vector<history_entry> history, bool is_probe) {
+  std::uint64_t fingerprint = is_probe ? 1 : 0;
   for (const auto& entry : history) fingerprint = fingerprint_of(fingerprint, entry);
-  const auto entries = std::make_shared<const std::vector<history_entry>>(std::move(history));
-  const auto* const answer = ask_({fingerprint, entries, is_probe_});
+  return {fingerprint, std::make_shared<const std::vector<history_entry>>(std::move(history)), is_probe};
+}
+
+run_question run_question::for_event(const execution_place& previous, const history_entry& event) {
+  return {.fingerprint = fingerprint_of(previous.grant, event), .event = &event, .previous = previous};
+}
+
+bool remote_execution::try_replay(std::vector<history_entry> history, std::int64_t now) {
+  const auto question = run_question::for_replay(std::move(history), is_probe_);
+  const auto& entries = question.history;
+  const auto* const answer = ask_(question);
   if (answer == nullptr) return false;
   for (const auto& step : workflows::states_of(*entries)) {
     now_.step_count = step.start->step;
@@ -33,8 +42,7 @@ bool remote_execution::try_deliver(history_entry event) {
     add(std::move(event));
     return true;
   }
-  const auto* const answer =
-      ask_({.fingerprint = fingerprint_of(now_.place.grant, event), .event = &event, .previous = now_.place});
+  const auto* const answer = ask_(run_question::for_event(now_.place, event));
   if (answer == nullptr) return false;
   // The code has not seen the event, so its message has to stay.
   if (answer->result.matched) throw_stopped(answer->result.stop_reason);

@@ -19,11 +19,17 @@ struct execution_place {
 
 // It asks for a replay of `history`, or for the delivery of `event` to the execution at `previous`.
 struct run_question {
-  std::uint64_t fingerprint = 0;  // is the same when the turn runs again
+  std::uint64_t fingerprint =
+      0;  // covers what the worker gets, so an answer counts only for the same question
   history_ptr history{};
   bool is_probe = false;
   const workflows::history_entry* event = nullptr;
   execution_place previous{};
+
+  [[nodiscard]] static run_question for_replay(std::vector<workflows::history_entry> history, bool is_probe);
+  // It refers to the event.
+  [[nodiscard]] static run_question for_event(const execution_place& previous,
+                                              const workflows::history_entry& event);
 };
 
 struct run_answer {

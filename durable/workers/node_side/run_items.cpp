@@ -298,12 +298,13 @@ std::uint64_t fingerprint_of(std::uint64_t seed, const history_entry& entry) {
   if (entry.is_hidden()) return seed;
   const auto& carried = value_for_worker(entry);
   const bool is_start = entry.what == history_entry::event::started;
-  const std::array<std::uint64_t, 6> parts{
+  const std::array<std::uint64_t, 7> parts{
       seed,
       entry.step,
       static_cast<std::uint64_t>(is_start ? 0 : entry.at),
       static_cast<std::uint64_t>(entry.outcome.end),
       lasting_hash(is_start ? entry.spec.name : entry.outcome.reason),
+      lasting_hash(workflows::user_of_entry(entry)),
       carried ? lasting_hash({reinterpret_cast<const char*>(carried->body.data()), carried->body.size()})
               : 0};
   return lasting_hash({reinterpret_cast<const char*>(parts.data()), sizeof parts});

@@ -38,16 +38,21 @@ const run_answer* run_questions::ask(const run_question& question, const workflo
   }
   if (is_open() && (is_slow_ || asked_ == question.fingerprint)) return nullptr;
   channel_.finish(grant_);
-  submit(question, history, release);
-  return nullptr;
-}
-
-void run_questions::submit(const run_question& question, const workflows::run_history& history,
-                           const std::string& release) {
-  auto task = channel_.new_task("run");
   auto entries = question.history;
   if (std::exchange(needs_history_, false) && !entries)
     entries = std::make_shared<const std::vector<workflows::history_entry>>(history.read());
+  submit(question, entries, history.record.traceparent, release);
+  return nullptr;
+}
+
+void run_questions::ask_ahead(const run_question& question, std::string_view traceparent) {
+  expects(is_idle(), "only the first question for a message precedes its turn");
+  submit(question, question.history, traceparent, {});
+}
+
+void run_questions::submit(const run_question& question, const history_ptr& entries,
+                           std::string_view traceparent, const std::string& release) {
+  auto task = channel_.new_task("run");
   pages_ = {entries, 0, entries ? entries->size() : 0, channel_.kind().manifest.is_capnp};
   if (entries) {
     pages_.add_page(task);
@@ -55,7 +60,7 @@ void run_questions::submit(const run_question& question, const workflows::run_hi
     task.head["previous"] = grant_text(question.previous.grant);
   }
   if (question.event != nullptr) task.head["event"] = entry_fields(*question.event, task, pages_.is_capnp);
-  if (!history.record.traceparent.empty()) task.head["traceparent"] = history.record.traceparent;
+  if (!traceparent.empty()) task.head["traceparent"] = traceparent;
   if (question.is_probe) task.head["probe"] = true;
   auto spec = channel_.new_spec(lane::turns);
   spec.release = question.event != nullptr ? question.previous.release : release;

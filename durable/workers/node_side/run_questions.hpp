@@ -1,6 +1,7 @@
 // Asks workers what the code of one run does, and remembers their answers until the turn has ended.
 //
-// A turn may need several answers. It runs again after each, and then gets the earlier ones from here.
+// The run asks the first question when it admits the message, if it can. A turn that needs a further answer waits, runs
+// again, and then gets the earlier answers from here.
 //
 // Threads   the actor's.
 #pragma once
@@ -19,6 +20,8 @@ public:
   // Returns null if the turn has to wait. `release` is for a replay.
   [[nodiscard]] const run_answer* ask(const run_question& question, const workflows::run_history& history,
                                       const std::string& release);
+  // Asks before the turn, which is possible while this `is_idle`.
+  void ask_ahead(const run_question& question, std::string_view traceparent);
   // Keeps the result of a `step` task as an answer. Returns false if a worker has to be asked all the same.
   [[nodiscard]] bool add_answer(std::uint64_t fingerprint, const task_event& event);
   // Ignores the events of other tasks.
@@ -27,6 +30,10 @@ public:
   void clear();
 
   [[nodiscard]] bool is_open() const noexcept { return grant_ != 0; }
+  // Returns true if it knows nothing of an earlier question.
+  [[nodiscard]] bool is_idle() const noexcept {
+    return !is_open() && answers_.empty() && !is_slow_ && !needs_history_;
+  }
   // No worker is connected, or none has answered for a while.
   [[nodiscard]] bool is_slow() const noexcept { return is_slow_; }
   // Returns true if the code has crashed its workers, or has not yielded.
@@ -37,7 +44,7 @@ public:
   [[nodiscard]] bool was_answered() const noexcept { return was_answered_; }
 
 private:
-  void submit(const run_question& question, const workflows::run_history& history,
+  void submit(const run_question& question, const history_ptr& entries, std::string_view traceparent,
               const std::string& release);
   // Throws `invalid_item`.
   [[nodiscard]] run_answer answer_in(const task_event& event) const;

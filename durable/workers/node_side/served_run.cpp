@@ -11,7 +11,11 @@
 #include "durable/workers/node_side/function_attempts.hpp"
 #include "durable/workers/node_side/run_items.hpp"
 #include "durable/workers/node_side/run_questions.hpp"
+#include "durable/workflows/quiet_run.hpp"
+#include "durable/workflows/run_events.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/run_turn.hpp"
+#include "durable/workflows/start_request.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -60,6 +64,27 @@ std::optional<workflows::step_kind> reader_of(const actor_kind& kind, std::strin
   return std::nullopt;
 }
 
+// Returns the first entry of the run that this message starts. Returns nullopt if it is no start, or needs more than a replay.
+std::optional<workflows::history_entry> begin_event_in(const actor_kind& kind, const requests::call& asked,
+                                                       const envelope& message, std::int64_t now) {
+  workflows::value input;
+  auto user = user_of(message);
+  if (asked.type == requests::start_type) {
+    auto start = workflows::start_request::of(kind, message.body());
+    if (start.message || start.delay.count() != 0) return std::nullopt;
+    input = std::move(start.input);
+  } else if (!workflows::is_run_command(asked.type) && !reader_of(kind, asked.type)) {
+    input = value_in_message(kind, message, asked.type);
+    if (requests::is_step(asked.reply_to, asked.correlation)) user = {};
+  } else {
+    return std::nullopt;
+  }
+  // The code must not run for a start that its turn rejects.
+  workflows::check_size(kind, input);
+  (void)workflows::start_headers::of(message.properties());
+  return workflows::begin_event(std::make_shared<const workflows::value>(std::move(input)), user, now);
+}
+
 class served_run final : public remote_turns, workflows::run_host {
 public:
   explicit served_run(const remote_context& context) : channel_{context} {}
@@ -86,6 +111,20 @@ public:
   }
 
   void collect_outputs(std::vector<outputs::due_part>& to) override { attempts_.collect_outputs(to); }
+
+  turn_wait prepare_turn(const requests::call& asked, const delivery& message, const occasion& when,
+                         const trace_context* trace) override {
+    // Other news than its answer has brought the message back.
+    if (message.at == timed_)
+      return questions_.is_open() && !questions_.is_slow() ? turn_wait::pending : turn_wait::none;
+    if (!questions_.is_idle() || advance_ || asked.is_reply_only || actor_.port.scheduled->stopped_by)
+      return turn_wait::none;
+    try {
+      return prepare({asked, message, when, trace});
+    } catch (const std::exception&) {
+      return turn_wait::none;  // The turn meets the same error, and reports it.
+    }
+  }
 
   void run(raw_turn& turn) override {
     restore_stop(turn);
@@ -157,6 +196,79 @@ private:
 
   [[nodiscard]] sequence at() const { return now_.turn->context().message.at; }
 
+  // --- before the turn ---
+
+  struct admitted {
+    const requests::call& asked;
+    const delivery& message;
+    const occasion& when;
+    const trace_context* trace;
+  };
+
+  turn_wait prepare(const admitted& in) {
+    const auto& kind = *actor_.kind;
+    const auto& message = *in.message.message;
+    const auto type = in.asked.type;
+    const bool is_for_step = requests::is_step(actor_.name, in.asked.correlation);
+    if (!is_for_step && (kind.is_query(type) || !check_unambiguous(kind, type))) return turn_wait::none;
+    const workflows::run_clock clock{actor_.node, actor_.port.origin->journal, in.message, in.when};
+    if (actor_.state.state.empty()) {
+      auto begun =
+          is_for_step || actor_.memory ? std::nullopt : begin_event_in(kind, in.asked, message, clock.date());
+      if (!begun) return turn_wait::none;
+      const auto now = begun->at;
+      return ask_ahead(in, run_question::for_replay({std::move(*begun)}, /*is_probe=*/false), now,
+                       in.trace != nullptr ? in.trace->traceparent() : std::string{});
+    }
+    const auto run = workflows::quiet_run::of(actor_.state.state, actor_.memory, clock);
+    if (!run) return turn_wait::none;
+    if (is_for_step) {
+      const auto id = workflows::step_id::in(actor_.name, in.asked.correlation);
+      return id.what == workflows::step_id::role::attempt
+                 ? prepare_attempt(in, *run, id)
+                 : ask_ahead(in, *run, run->event_of_reply(kind, message, id));
+    }
+    const auto reader = workflows::is_run_command(type) ? std::nullopt : reader_of(kind, type);
+    if (!reader) return turn_wait::none;
+    auto content = value_in_message(kind, message, type);
+    workflows::check_size(kind, content);
+    content.sender = workflows::sender_of_user(user_of(message));
+    return ask_ahead(in, *run, run->event_of_message(*reader, std::move(content)));
+  }
+
+  turn_wait prepare_attempt(const admitted& in, const workflows::quiet_run& run,
+                            const workflows::step_id& id) {
+    const auto* const spec = run.find_open(id);
+    if (spec == nullptr || !spec->is_function() || in.asked.type != requests::due_type)
+      return turn_wait::none;
+    auto& call = attempts_.call_of(id.of_reply, id.step, in.message, actor_.entries);
+    if (attempts_.try_dispatch(call, std::string{id.of_reply}, *spec, run.code(), in.trace)) {
+      attempts_.park(call, in.message.at);
+      return turn_wait::parked;
+    }
+    if (call.attempts.pending().what != calls::decision::type::succeed || !call.stop_reason.empty() ||
+        attempts_.is_result_ahead(call, in.when.box))
+      return turn_wait::none;
+    call.is_result_in_order = true;
+    return ask_ahead(in, run, run.event_of_result(id.step, call.result()));
+  }
+
+  turn_wait ask_ahead(const admitted& in, const workflows::quiet_run& run,
+                      const std::optional<workflows::history_entry>& event) {
+    if (!event) return turn_wait::none;
+    return ask_ahead(in, run_question::for_event(place_of(&run.code()), *event), event->at,
+                     run.record().traceparent);
+  }
+
+  turn_wait ask_ahead(const admitted& in, const run_question& question, std::int64_t time,
+                      std::string_view traceparent) {
+    note_generation();
+    questions_.ask_ahead(question, traceparent);
+    timed_ = in.message.at;
+    time_ = time;
+    return turn_wait::pending;
+  }
+
   // --- the code ---
 
   workflows::function_host& functions() override { return attempts_; }
@@ -174,7 +286,7 @@ private:
   }
 
   const run_answer* ask(const run_question& question) {
-    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    note_generation();
     auto& run = attempts_.history()->record;
     if (const auto* const answer = questions_.ask(question, *attempts_.history(), own_release())) {
       if (!answer->result.matched && !question.is_probe) run.release = answer->place.release;
@@ -193,6 +305,10 @@ private:
   void take_advance(function_attempts::advance ahead, const task_event& result) {
     if (ahead.previous == last_grant_ && questions_.add_answer(ahead.fingerprint, result))
       advance_ = std::move(ahead);
+  }
+
+  void note_generation() {
+    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
   }
 
   // Returns an empty text for the current release.
@@ -243,7 +359,7 @@ private:
   }
 
   [[nodiscard]] execution_place place_of(const workflows::run_code* code) {
-    if (!generation_) generation_ = channel_.router->generation(channel_.kind().service);
+    note_generation();
     return code != nullptr ? static_cast<const remote_execution*>(code)->place()
                            : execution_place{.release = own_release()};
   }
