@@ -88,7 +88,8 @@ fuzz_libraries = {
   'worker': {'sources': ['durable/workers/protocol/frame.cpp', 'durable/workers/dispatcher/hub_message.cpp', 'durable/workers/protocol/item.cpp',
     'durable/encoding/message_tree.cpp', 'durable/kinds/call_options.cpp', 'durable/workers/worker_side/run_entries.cpp',
     'durable/workers/node_side/run_items.cpp', 'durable/workers/protocol/run_fields.cpp', 'durable/workflows/step.cpp']},
-  'request': {'sources': ['broker/interfaces/requests.cpp', 'durable/encoding/direct_json.cpp'], 'packages': ['capnp-json']},
+  'request': {'sources': ['broker/interfaces/requests.cpp', 'durable/encoding/direct_json.cpp', 'durable/workflows/step_id.cpp'],
+    'packages': ['capnp-json']},
   'export': {'sources': ['durable/workflows/export_format.cpp']},
   'line': {'sources': ['durable/state/actor_line.cpp', 'durable/state/list_entry.cpp'], 'libraries': ['access']},
   'search': {'sources': ['durable/controls/core/control_call.cpp', 'durable/controls/search/run_query.cpp'], 'libraries': ['access']},
@@ -110,7 +111,7 @@ fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus',
   'amqp10_frame_fuzz': 'amqp10', 'amqp10_message_fuzz': 'amqp10',
   'manifest_fuzz': 'metadata', 'metadata_fuzz': 'metadata', 'raft_log_fuzz': 'consensus',
   'worker_frame_fuzz': 'worker', 'worker_relay_fuzz': 'worker', 'run_query_fuzz': 'search', 'actor_request_fuzz': 'request',
-  'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
+  'step_id_fuzz': 'request', 'stomp_fuzz': 'stomp', 'token_fuzz': 'oauth', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'amqp10': amqp10_codec_dep, 'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'zmtp': zmtp_codec_dep, 'kafka_codec': kafka_codec_dep}
 foreach name, parts : fuzz_libraries
