@@ -38,17 +38,19 @@ export async function advanceRun(
     known++;
   }
 
-  if (isSuspect(execution)) await diagnose(execution);
-  const isChecked = checkReplay && !item.probe && execution.ending?.verdict !== 'stopped';
-  const checked = isChecked ? await checkByReplay(execution, known) : execution;
-  if (typeof checked === 'string') discardNewEntries(execution, known, checked);
+  const successor = await check(execution, known, checkReplay && !item.probe);
   if (task.isAborted) return;
   report(task, execution, known);
-  if (!item.probe) retain(task, execution, cache, typeof checked === 'string' ? execution : checked);
+  if (!item.probe) retain(task, execution, cache, successor);
 }
 
 /** Delivers the end of a function in its `step` task, which saves a `run` task. The task stays open if that fails. */
-export async function advanceAfterStep(task: Task, cache: ExecutionCache, event: Entry): Promise<void> {
+export async function advanceAfterStep(
+  task: Task,
+  cache: ExecutionCache,
+  event: Entry,
+  checkReplay: boolean,
+): Promise<void> {
   const cached = cache.findFunction(task.item.actor, task.item.previous, event.step)?.[0];
   const execution = !task.isAborted && cached?.accepts(event) && cache.claim(cached.name, task.item.previous);
   if (!execution) return;
@@ -56,9 +58,19 @@ export async function advanceAfterStep(task: Task, cache: ExecutionCache, event:
   execution.taskTime = task.item.now;
   execution.isLive = true;
   await execution.deliver(event);
-  if (isSuspect(execution)) await diagnose(execution);
+  const successor = await check(execution, known, checkReplay);
   report(task, execution, known, event);
-  retain(task, execution, cache);
+  retain(task, execution, cache, successor);
+}
+
+/** Looks for mistakes in what the code has just done. Returns the execution to keep. */
+async function check(execution: Execution, known: number, checkReplay: boolean): Promise<Execution> {
+  if (isSuspect(execution)) await diagnose(execution);
+  if (!checkReplay || execution.ending?.verdict === 'stopped') return execution;
+  const checked = await checkByReplay(execution, known);
+  if (typeof checked !== 'string') return checked;
+  discardNewEntries(execution, known, checked);
+  return execution;
 }
 
 function prepare(execution: Execution, { item }: Task, event?: Entry): Execution {
@@ -123,7 +135,7 @@ function takeNotes({ unsentNotes, host }: Execution, bodies: Bodies): object[] |
   return notes;
 }
 
-function retain(task: Task, execution: Execution, cache: ExecutionCache, successor = execution): void {
+function retain(task: Task, execution: Execution, cache: ExecutionCache, successor: Execution): void {
   const { runEnding: ending } = execution;
   for (const line of execution.logLines.splice(0)) task.log(line);
   for (const skip of execution.skips.splice(0)) cache.skippedSignals.add(execution, skip);

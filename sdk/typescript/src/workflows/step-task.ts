@@ -46,14 +46,13 @@ export async function attemptStep(
     if (execution.misuse) cache.findFunction(item.actor, item.previous, step)?.[0].stop(execution.misuse.message);
   }
   if (!result) return;
-  const mayAdvance = item.mayAdvance && result.verdict === 'done' && environment.isRealTime && !checkReplay;
   // With another open step, the node might record that one's end first, and the run would need a replay.
-  if (mayAdvance && execution.awaitsOnly(step)) {
+  if (item.mayAdvance && result.verdict === 'done' && execution.awaitsOnly(step)) {
     const took = Math.floor(environment.now() - startedAt);
     const at = item.now + took;
     const since = item.inOrder ? at : undefined;
-    if (took <= advanceTimeMax)
-      await advanceAfterStep(task, cache, { e: 'ended', step, at, since, end: 'done', body: result.b?.[0] });
+    const event: Entry = { e: 'ended', step, at, since, end: 'done', body: result.b?.[0] };
+    if (took <= advanceTimeMax) await advanceAfterStep(task, cache, event, checkReplay);
   }
   if (!task.hasEnded) task.result(result);
 }

@@ -46,16 +46,14 @@ async def advance_run(workflow: WorkflowKind[..., Any], task: Task) -> None:
         if known is None:
             task.miss()
             return
-        is_checked = task.host.settings.check_replay and not item.get("probe") and not execution.stop_reason
-        if is_checked and (reason := await find_nondeterminism(execution, known)):
-            _discard_new_entries(execution, known, reason)
+        await _check_by_replay(task, execution, known)
         if not task.is_aborted:
             _report(task, execution, known)
             if not item.get("probe"):
                 _retain(task, execution, cache)
 
 
-def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
+async def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
     """Delivers the end of a function in its `step` task, which saves a `run` task. Otherwise the task stays open."""
     # With another open step, the node might record that one's end first, and the run would need a replay.
     if task.is_aborted or not execution.awaits_only(event.step) or task.host.silence.is_beat_overdue:
@@ -67,8 +65,15 @@ def advance_after_step(task: Task, execution: Execution, event: Entry) -> None:
     execution.may_log = True
     execution.deliver(event)
     execution.stop_if_stalled()
+    await _check_by_replay(task, execution, known)
     _report(task, execution, known, event)
     _retain(task, execution, cache)
+
+
+async def _check_by_replay(task: Task, execution: Execution, known: int) -> None:
+    is_checked = task.host.settings.check_replay and not task.item.get("probe") and not execution.stop_reason
+    if is_checked and (reason := await find_nondeterminism(execution, known)):
+        _discard_new_entries(execution, known, reason)
 
 
 async def _replay(

@@ -42,17 +42,17 @@ async def attempt_step(workflow: WorkflowKind[..., Any], task: Task) -> None:
 
 
 async def _attempt_and_advance(task: Task, execution: Execution, step: int) -> None:
-    item, environment = task.item, task.host.environment
-    started_at = environment.now()
-    result = await result_of_attempt(task, execution.functions[step], f"step {step}")
-    if result is None:
-        return
-    took = int(environment.now() - started_at)
-    may_advance = item.get("mayAdvance") and environment.is_real_time and not task.host.settings.check_replay
-    if may_advance and result["verdict"] == "done" and took <= _ADVANCE_MILLISECONDS_MAX:
-        event = Entry("ended", step, at=item["now"] + took, end="done", body=body_at(result, result["body"]))
+    started_at = task.host.environment.now()
+    if result := await result_of_attempt(task, execution.functions[step], f"step {step}"):
+        await _advance_or_report(task, execution, result, started_at)
+
+
+async def _advance_or_report(task: Task, execution: Execution, result: Item, started_at: float) -> None:
+    item, took = task.item, int(task.host.environment.now() - started_at)
+    if item.get("mayAdvance") and result["verdict"] == "done" and took <= _ADVANCE_MILLISECONDS_MAX:
+        event = Entry("ended", item["step"], at=item["now"] + took, end="done", body=body_at(result, result["body"]))
         event.since = event.at if item.get("inOrder") else None
-        advance_after_step(task, execution, event)
+        await advance_after_step(task, execution, event)
     if not task.has_ended:
         task.result(result)
 
@@ -85,7 +85,7 @@ async def _attempt_after_replay(workflow: WorkflowKind[..., Any], task: Task, st
 
 async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
     """Runs the function as it would run after a restart of the worker, and checks the variables that it shares."""
-    twin = cached.functions[step]
+    twin, started_at = cached.functions[step], task.host.environment.now()
     with Replica(cached, length_for_step(cached.history, step)) as replica:
         await replica.replay(lambda: task.is_aborted)
         if task.is_aborted:
@@ -109,7 +109,7 @@ async def _attempt_in_replica(task: Task, cached: Execution, step: int) -> None:
             text = f"a step changes {changed}, which belongs to the workflow, and a replay does not repeat that"
             result = {**_refusal(task, f"{text}: return the new value from the step", line), "started": True}
         if result:
-            task.result(result)
+            await _advance_or_report(task, cached, result, started_at)
 
 
 def _refusal(task: Task, text: str, line: str | None) -> Item:
