@@ -9,6 +9,7 @@
 #include "durable/workflows/run_attempts.hpp"
 #include "durable/workflows/run_commands.hpp"
 #include "durable/workflows/run_events.hpp"
+#include "durable/workflows/run_report.hpp"
 #include "durable/workflows/run_start.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_outputs.hpp"
