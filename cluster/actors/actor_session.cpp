@@ -87,21 +87,21 @@ caf::actor actor_session::borrow(std::uint64_t id) {
   if (id == 0) return nullptr;
   auto& loan = borrowed_[id];
   ++loan.count;
-  if (auto known = caf::actor_cast<caf::actor>(loan.stand_in)) return known;
+  if (auto known = caf::actor_cast<caf::actor>(loan.proxy)) return known;
   const auto self = shared_from_this();
   auto made = remote_actor_proxy::make(
       network_->node.system, [self, id](caf::mailbox_element& message) { return self->take(id, message); },
       [self, id](caf::actor_id unused) {
         self->network_->post([self, id, unused] { self->release(id, unused); });
       });
-  loan.stand_in = made.address();
+  loan.proxy = made.address();
   return made;
 }
 
-// A later stand-in may have taken over the loans, and then releases them itself, behind its own messages.
-void actor_session::release(std::uint64_t id, caf::actor_id stand_in) {
+// A later proxy may have taken over the loans, and then releases them itself, behind its own messages.
+void actor_session::release(std::uint64_t id, caf::actor_id proxy) {
   const auto found = borrowed_.find(id);
-  if (found == borrowed_.end() || found->second.stand_in.id() != stand_in) return;
+  if (found == borrowed_.end() || found->second.proxy.id() != proxy) return;
   send(id, [count = found->second.count](auto out) { out.setRelease(count); });
   borrowed_.erase(found);
 }
@@ -212,7 +212,7 @@ void actor_session::on_exit(std::uint64_t to, wire::PlainFrame::Exit::Reader exi
 void actor_session::on_ended(std::uint64_t id, const caf::error& reason) {
   const auto loan = borrowed_.extract(id);
   if (loan.empty()) return;
-  if (const auto used = caf::actor_cast<caf::actor>(loan.mapped().stand_in))
+  if (const auto used = caf::actor_cast<caf::actor>(loan.mapped().proxy))
     remote_actor_proxy::end(used, reason);
 }
 

@@ -58,7 +58,7 @@ private:
     std::set<std::uint64_t> awaited;  // message ids of the responses that it awaits
   };
   struct borrowed_actor {
-    caf::actor_addr stand_in;
+    caf::actor_addr proxy;
     std::uint64_t count = 0;
   };
 
@@ -67,7 +67,7 @@ private:
   caf::error count_refusal(const std::string& why);
 
   void carry(std::uint64_t to, const caf::actor& sender, caf::message_id id, const packed_message& content);
-  void release(std::uint64_t id, caf::actor_id stand_in);
+  void release(std::uint64_t id, caf::actor_id proxy);
 
   const std::shared_ptr<actor_network> network_;
   const node_number peer_;

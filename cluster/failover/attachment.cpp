@@ -14,13 +14,13 @@ void attachment::claim(node_number leader, const lead_part& invitation, std::vec
   leader_ = leader;
   epoch_ = invitation.epoch;
   number_ = invitation.attachment;
-  send(lead_step::claim, {0, {}, {.seated = seating_, .claimed = std::move(claimed)}});
+  send(lead_step::claim, {0, {}, {.holder_nodes = holder_set_, .claimed = std::move(claimed)}});
 }
 
-bool attachment::take_seat(holder_set told) {
-  const bool is_kept = told.since(way_.node.number) == seating_.since(way_.node.number);
-  seating_ = std::move(told);
-  is_seated_ = true;
+bool attachment::attach(holder_set told) {
+  const bool is_kept = told.since(way_.node.number) == holder_set_.since(way_.node.number);
+  holder_set_ = std::move(told);
+  is_attached_ = true;
   if (is_kept) return true;
   permit_->revoke();
   make_permit();
@@ -33,11 +33,13 @@ bool attachment::take_seat(holder_set told) {
   return false;
 }
 
-void attachment::note_rank(std::uint64_t rank) noexcept { seating_.rank = std::max(seating_.rank, rank); }
+void attachment::note_rank(std::uint64_t rank) noexcept {
+  holder_set_.rank = std::max(holder_set_.rank, rank);
+}
 
 void attachment::end() {
   leader_.reset();
-  is_seated_ = is_probing_ = false;
+  is_attached_ = is_probing_ = false;
   gathered_ = {};
   end_permit_at(0);
   watch_permit(false);
@@ -68,7 +70,7 @@ void attachment::add(limit_answered answered) {
 }
 
 void attachment::send_gathered() {
-  if (is_seated_ && (!gathered_.items.empty() || !gathered_.lead.claimed.empty()))
+  if (is_attached_ && (!gathered_.items.empty() || !gathered_.lead.claimed.empty()))
     send(lead_step::calls, std::exchange(gathered_, {}));
 }
 
@@ -100,7 +102,7 @@ void attachment::end_permit_at(std::int64_t time) {
 bool attachment::is_permitted() const { return permit_->at(way_.node.now()) == delivery_lease::state::valid; }
 
 void attachment::probe() {
-  if (is_seated_ && !std::exchange(is_probing_, true)) send(lead_step::probe, {});
+  if (is_attached_ && !std::exchange(is_probing_, true)) send(lead_step::probe, {});
 }
 
 void attachment::renew(std::int64_t end) {

@@ -1,7 +1,7 @@
 // Attaches this node's clients to the current leader of one group. It forwards their calls to the leader, and
 // keeps their delivery lease (`permit`).
 //
-//   detached --claim--> claiming --take_seat--> seated        `claim` and `end` may come in any phase
+//   detached --claim--> claiming --attach--> attached         `claim` and `end` may come in any phase
 //
 // While detached, it drops calls, because the next claims report their outcome. While claiming, it queues
 // them.
@@ -26,7 +26,7 @@ public:
   attachment& operator=(const attachment&) = delete;
 
   [[nodiscard]] std::optional<node_number> leader() const noexcept { return leader_; }
-  [[nodiscard]] bool is_seated() const noexcept { return is_seated_; }
+  [[nodiscard]] bool is_attached() const noexcept { return is_attached_; }
   [[nodiscard]] bool is_outdated(const lead_part& invitation) const noexcept {
     return invitation.epoch < epoch_;
   }
@@ -37,12 +37,12 @@ public:
   void claim(node_number leader, const lead_part& invitation, std::vector<mailbox_claims> claimed);
   // Accepts the leader's first holder set, or a later one. Returns false if the claims were rejected, in
   // which case the delivery lease is replaced by a new one.
-  [[nodiscard]] bool take_seat(holder_set told);
+  [[nodiscard]] bool attach(holder_set told);
   void note_rank(std::uint64_t rank) noexcept;
   void end();
 
   void call(queue_port& to, call_message what);
-  // Returns the batch to which publishes for this mailbox are appended. Requires `is_seated()`.
+  // Returns the batch to which publishes for this mailbox are appended. Requires `is_attached()`.
   [[nodiscard]] publish_batch& batch_for(queue_port& to);
   void answer_late(const queue_port& to, std::vector<held_answer> answers);
   void add(limit_answered answered);
@@ -67,13 +67,13 @@ private:
 
   std::optional<node_number> leader_;  // nullopt while detached
   std::uint64_t epoch_ = 0, number_ = 0;
-  bool is_seated_ = false, is_probing_ = false;
+  bool is_attached_ = false, is_probing_ = false;
   traffic gathered_;
   std::int64_t sent_at_ = 0;
   std::optional<std::chrono::milliseconds> unpermitted_since_;
 
   // The following fields survive a leader change.
-  holder_set seating_;
+  holder_set holder_set_;
   std::shared_ptr<delivery_lease> permit_;
   std::map<caf::actor_id, connection_actor> waiting_;  // connections that hold deliveries back
 };

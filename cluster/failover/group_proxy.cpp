@@ -55,7 +55,7 @@ void group_proxy::ask(request_token token, open_request request) {
   holders_.on_request(request.to, request.what);
   request.is_in_doubt =
       std::holds_alternative<await_erased>(request.what) && holders_.take_doubt(request.client);
-  if (lead_.is_seated() && (!refuses() || needs_no_leader(request.what)))
+  if (lead_.is_attached() && (!refuses() || needs_no_leader(request.what)))
     lead_.call(*request.to, request.what);
   requests_.emplace(token, std::move(request));
 }
@@ -68,13 +68,14 @@ void group_proxy::take(const port_ptr& to, publish_batch& message) {
   // The budget soon forgets the publishes of a client that has gone, but they still wait here.
   auto& budget = way_.node.publishes;
   if (size_before > budget.max()) run.sender.excess = {budget, publishes_.size() - size_before};
-  if (lead_.is_seated() && !refuses()) send(run);
+  if (lead_.is_attached() && !refuses()) send(run);
 }
 
 // Nobody waits for events and copies of messages, so nothing else would bound them.
 void group_proxy::take(const port_ptr& to, arrived& message) {
   const auto leader = lead_.leader();
-  if (lead_.is_seated() && (leader == way_.node.number || way_.network.has_room(*leader, topic::failover))) {
+  if (lead_.is_attached() &&
+      (leader == way_.node.number || way_.network.has_room(*leader, topic::failover))) {
     lead_.call(*to, std::move(message));
   } else {
     way_.node.counters.unroutable->inc(static_cast<std::int64_t>(message.unstored.size()));
@@ -124,12 +125,12 @@ void group_proxy::send_gathered() {
   lead_.send_gathered();
   const bool is_idle = publishes_.runs().empty() && requests_.empty() && !holders_.keeps_answers() &&
                        ticks_without_majority_ == 0 && ticks_without_leader_ == 0 &&
-                       (lead_.is_seated() || holders_.empty());
+                       (lead_.is_attached() || holders_.empty());
   if (!is_idle && !std::exchange(is_ticking_, true)) way_.network.at_next(proxy_tick, [this] { on_tick(); });
 }
 
 void group_proxy::ask_for_commits() {
-  if (lead_.is_seated()) holders_.ask_for_commits([this] { return publishes_.skip_number(); });
+  if (lead_.is_attached()) holders_.ask_for_commits([this] { return publishes_.skip_number(); });
 }
 
 bool group_proxy::finish() {
@@ -142,7 +143,7 @@ bool group_proxy::finish() {
 
 void group_proxy::succeed(const group_proxy& earlier, bool is_starting) {
   publishes_.continue_after(earlier.publishes_);
-  is_starting_ = is_starting_ || (is_starting && !lead_.is_seated());
+  is_starting_ = is_starting_ || (is_starting && !lead_.is_attached());
 }
 
 void group_proxy::hand_over(const std::function<group_proxy&(const queue_port&)>& successor_for) {
@@ -161,7 +162,7 @@ void group_proxy::hand_over(const std::function<group_proxy&(const queue_port&)>
 }
 
 void group_proxy::resume() {
-  if (lead_.is_seated()) send_open();
+  if (lead_.is_attached()) send_open();
   send_gathered();
 }
 
@@ -175,8 +176,8 @@ void group_proxy::on(node_number from, traffic& come) {
   }
   if (!lead_.is_meant(from, come.lead)) return;
   if (come.lead.step == lead_step::end) return detach();
-  if (come.lead.seated) on_seating(std::move(*come.lead.seated));
-  if (lead_.is_seated()) on_news(come);
+  if (come.lead.holder_nodes) on_holder_set(std::move(*come.lead.holder_nodes));
+  if (lead_.is_attached()) on_news(come);
   send_gathered();
 }
 
@@ -195,14 +196,14 @@ void group_proxy::detach() {
   send_gathered();
 }
 
-void group_proxy::on_seating(holder_set told) {
-  const bool was_seated = lead_.is_seated();
-  if (!lead_.take_seat(std::move(told))) {
+void group_proxy::on_holder_set(holder_set told) {
+  const bool was_attached = lead_.is_attached();
+  if (!lead_.attach(std::move(told))) {
     holders_.on_claims_refused();
     for (auto& [token, request] : requests_)
       request.is_in_doubt = std::holds_alternative<await_erased>(request.what);
   }
-  if (was_seated) return;
+  if (was_attached) return;
   is_starting_ = false;
   ticks_without_majority_ = ticks_without_leader_ = 0;
   send_open();
@@ -307,7 +308,7 @@ bool group_proxy::has_majority() const {
 }
 
 bool group_proxy::has_leader() const {
-  return lead_.is_seated() && (way_.groups.hears(*lead_.leader()) || only_voter() == lead_.leader());
+  return lead_.is_attached() && (way_.groups.hears(*lead_.leader()) || only_voter() == lead_.leader());
 }
 
 void group_proxy::on_tick() {
@@ -359,7 +360,7 @@ void group_proxy::refuse_open() {
   while (!requests_.empty()) {
     const auto& [token, request] = *requests_.begin();
     if (needs_no_leader(request.what)) {
-      if (!lead_.is_seated()) lead_.call(*request.to, request.what);  // claims may be under way
+      if (!lead_.is_attached()) lead_.call(*request.to, request.what);  // claims may be under way
       on_reply({token, done{}});
     } else {
       on_reply({token, why_refused(*request.to)});

@@ -68,7 +68,7 @@ private:
   void refuse_outdated();
   void ask_for_commits();
 
-  void on_seating(holder_set told);
+  void on_holder_set(holder_set told);
   void on_news(traffic& come);
   void share_doubt(const reply& told);
   void on_settled(const std::vector<settlement>& all);

@@ -18,7 +18,8 @@ constexpr auto permit_time = group_silence_max - quiet_tick - group_tick;
 static_assert(permit_time <= permit_time_max);
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
-// The leader may be the one that is cut off. It waits this long beyond its lease, so that it takes nobody's seat.
+// The leader may be the one that is cut off. It waits this long beyond its lease, so that it removes no node from
+// the holder set.
 constexpr std::chrono::milliseconds refusal_margin{50};
 constexpr std::chrono::seconds kind_wait_max{8};
 
@@ -30,11 +31,11 @@ leader_session::leader_session(failover_transport& way, node_number node, lead_p
       node_{node},
       head_{std::move(invitation)},
       id_{node_context::next_id<connection_id>(way.node.last_connection)},
-      stand_in_{make_stand_in(way.node.system, watched::no, std::move(hear))} {
+      remote_client_{make_remote_client(way.node.system, watched::no, std::move(hear))} {
   way_.send(node_, {0, {}, head_});
 }
 
-leader_session::~leader_session() { end_stand_in(stand_in_); }
+leader_session::~leader_session() { end_remote_client(remote_client_); }
 
 // --- to the mailboxes ---------------------------------------------------------------------------------------------
 
@@ -45,7 +46,7 @@ void leader_session::note_time(std::int64_t shown) {
 
 claims::holder leader_session::receive(mailbox_claims::holder claimed, bool keeps_messages,
                                        claims& of_queue) {
-  receive_call(claimed.as, stand_in_, id_, limits_, way_.node.clock);
+  receive_call(claimed.as, remote_client_, id_, limits_, way_.node.clock);
   auto& request = std::get<consume>(claimed.as.what);
   // This answer tells the queue which deliveries the consumer has lost.
   if (!keeps_messages && !claimed.held.empty())
@@ -109,7 +110,7 @@ void leader_session::retry_early_calls() {
 }
 
 void leader_session::pass_on(queue_call& call, const std::shared_ptr<queue_port>& queue) {
-  receive_call(call, stand_in_, id_, limits_, way_.node.clock);
+  receive_call(call, remote_client_, id_, limits_, way_.node.clock);
   if (auto* batch = std::get_if<publish_batch>(&call.what)) {
     batch->count.node = node_;
     trace_remote_publishes(way_.node, node_, call.to.vhost, queue, *batch);
@@ -171,7 +172,7 @@ bool leader_session::is_given_up() const {
 
 void leader_session::send_gathered() {
   is_refused_ = is_refused_ && !way_.groups.hears(node_);
-  if (settlements_.empty() && news_.empty() && !untold_seating_ && !is_probed_) return;
+  if (settlements_.empty() && news_.empty() && !unsent_holder_set_ && !is_probed_) return;
   traffic out{0, {}, head_};
   out.lead.step = lead_step::news;
   const auto lease_end = way_.groups.lease_end(head_.group);
@@ -183,11 +184,11 @@ void leader_session::send_gathered() {
     permit_end_ = std::max(permit_end_, end);
     const auto span = (end - own_time_).count();
     out.lead.time = its_time_ + span - span / clock_drift_parts;
-    out.lead.seated = std::exchange(untold_seating_, std::nullopt);
+    out.lead.holder_nodes = std::exchange(unsent_holder_set_, std::nullopt);
     out.items = std::exchange(news_, {});
     is_probed_ = false;
   } else {
-    if (!is_refused_ && (!news_.empty() || untold_seating_ || is_probed_))
+    if (!is_refused_ && (!news_.empty() || unsent_holder_set_ || is_probed_))
       way_.groups.request_lease(head_.group);
     if (settlements_.empty()) return;
   }

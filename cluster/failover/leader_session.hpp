@@ -48,7 +48,7 @@ public:
 
   // --- to the node ---
   void tell(client_news news);
-  void tell(const holder_set& seated) { untold_seating_ = seated; }
+  void tell(const holder_set& holder_nodes) { unsent_holder_set_ = holder_nodes; }
   // Sends what `tell` has queued. Without a lease, sends only the publisher confirms and rejections.
   void send_gathered();
   void send_end();
@@ -71,7 +71,7 @@ private:
   const node_number node_;
   const lead_part head_;
   const connection_id id_;
-  const connection_actor stand_in_;
+  const connection_actor remote_client_;
 
   std::map<std::string, early_calls> early_;  // by the names of their actors
   limit_copies limits_;
@@ -82,7 +82,7 @@ private:
 
   std::vector<settlement> settlements_;
   std::vector<traffic_item> news_;
-  std::optional<holder_set> untold_seating_;
+  std::optional<holder_set> unsent_holder_set_;
   bool is_probed_ = false, is_refused_ = false;
   std::chrono::milliseconds permit_end_{0};
 };

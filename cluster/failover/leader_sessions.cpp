@@ -23,53 +23,53 @@ leader_sessions::leader_sessions(failover_transport& way, group_id group, std::u
       news_{std::make_shared<intake<heard_news>>(way.network, [this](auto& all) { on_news(all); })} {}
 
 leader_session* leader_sessions::find(node_number node, std::uint64_t attachment) {
-  const auto found = guests_.find(node);
-  return found != guests_.end() && found->second.number() == attachment ? &found->second : nullptr;
+  const auto found = sessions_.find(node);
+  return found != sessions_.end() && found->second.number() == attachment ? &found->second : nullptr;
 }
 
 void leader_sessions::invite(node_number node) {
   dismiss(node);
   const auto number = ++last_attachment_;
-  guests_.try_emplace(node, way_, node, lead_part{group_, epoch_, number, lead_step::invite},
-                      [news = news_, node, number](news_message what) {
-                        news->add({node, number, std::move(what)});
-                      });
+  sessions_.try_emplace(node, way_, node, lead_part{group_, epoch_, number, lead_step::invite},
+                        [news = news_, node, number](news_message what) {
+                          news->add({node, number, std::move(what)});
+                        });
 }
 
 void leader_sessions::on_down(node_number node) {
-  if (seating_.since(node) == 0) return dismiss(node);
-  const auto& guest = guests_.at(node);
+  if (holder_set_.since(node) == 0) return dismiss(node);
+  const auto& session = sessions_.at(node);
   // The node is never dismissed at once: the groups hear of its end next, and may end this lead.
-  const auto left = std::max(guest.permit_end() - way_.network.now(), std::chrono::milliseconds{0});
-  way_.network.after(left, [weak = weak_from_this(), node, number = guest.number()] {
+  const auto left = std::max(session.permit_end() - way_.network.now(), std::chrono::milliseconds{0});
+  way_.network.after(left, [weak = weak_from_this(), node, number = session.number()] {
     const auto self = weak.lock();
     if (self && self->find(node, number) != nullptr) self->dismiss(node);
   });
 }
 
 void leader_sessions::dismiss(node_number node) {
-  const auto guest = guests_.extract(node);
+  const auto session = sessions_.extract(node);
   if (gathering_) {
     gathering_->shown.erase(node);
     gathering_->claimed.erase(node);
   }
-  if (seating_.since(node) == 0) return;
-  seating_.remove(node);
-  tell_seating();
-  guest.mapped().release_all();
+  if (holder_set_.since(node) == 0) return;
+  holder_set_.remove(node);
+  send_holder_set();
+  session.mapped().release_all();
 }
 
 void leader_sessions::on(node_number from, traffic& come) {
-  auto* guest = come.lead.epoch == epoch_ ? find(from, come.lead.attachment) : nullptr;
-  if (guest == nullptr) return;
+  auto* session = come.lead.epoch == epoch_ ? find(from, come.lead.attachment) : nullptr;
+  if (session == nullptr) return;
   const bool is_claim = come.lead.step == lead_step::claim;
-  if (is_claim == (seating_.since(from) != 0) || is_claim != come.lead.seated.has_value())
+  if (is_claim == (holder_set_.since(from) != 0) || is_claim != come.lead.holder_nodes.has_value())
     return way_.network.drop(from, "it sent claims and calls out of order");
-  guest->note_time(come.lead.time);
-  if (is_claim) return on_claim(from, *guest, come.lead);
-  guest->take(come);
-  guest->send_gathered();
-  if (guest->has_early_calls()) retry_later();
+  session->note_time(come.lead.time);
+  if (is_claim) return on_claim(from, *session, come.lead);
+  session->take(come);
+  session->send_gathered();
+  if (session->has_early_calls()) retry_later();
 }
 
 void leader_sessions::retry_later() {
@@ -78,40 +78,40 @@ void leader_sessions::retry_later() {
     const auto self = weak.lock();
     if (!self) return;
     self->is_retry_due_ = false;
-    for (auto& [node, guest] : self->guests_) {
-      guest.retry_early_calls();
-      if (guest.has_early_calls()) self->retry_later();
+    for (auto& [node, session] : self->sessions_) {
+      session.retry_early_calls();
+      if (session.has_early_calls()) self->retry_later();
     }
   });
 }
 
 void leader_sessions::on_refused(node_number node) {
-  if (const auto found = guests_.find(node); found != guests_.end()) found->second.on_refused();
+  if (const auto found = sessions_.find(node); found != sessions_.end()) found->second.on_refused();
 }
 
-void leader_sessions::on_claim(node_number from, leader_session& guest, lead_part& claim) {
+void leader_sessions::on_claim(node_number from, leader_session& session, lead_part& claim) {
   if (gathering_) {
-    gathering_->shown[from] = std::move(*claim.seated);
+    gathering_->shown[from] = std::move(*claim.holder_nodes);
     gathering_->claimed[from] = std::move(claim.claimed);
     return open_if_ready();
   }
-  seating_.add(from, *claim.seated);
-  guest.take_late(claim.claimed);
-  tell_seating();
+  holder_set_.add(from, *claim.holder_nodes);
+  session.take_late(claim.claimed);
+  send_holder_set();
 }
 
 void leader_sessions::on_lease() {
   if (gathering_) return open_if_ready();
   // A killed node is down only seconds later. Should it live after all, it finds the new invitation in its session.
   const auto gone =
-      std::find_if(seating_.seats.begin(), seating_.seats.end(),
-                   [this](const holder_set::seat& one) { return guests_.at(one.node).is_given_up(); });
-  if (gone != seating_.seats.end()) invite(gone->node);
+      std::find_if(holder_set_.entries.begin(), holder_set_.entries.end(),
+                   [this](const holder_set::entry& one) { return sessions_.at(one.node).is_given_up(); });
+  if (gone != holder_set_.entries.end()) invite(gone->node);
   send_gathered();
 }
 
 void leader_sessions::on_ended() {
-  for (auto& [node, guest] : guests_) guest.send_end();
+  for (auto& [node, session] : sessions_) session.send_end();
 }
 
 // --- opening ------------------------------------------------------------------------------------------------------
@@ -131,28 +131,28 @@ bool leader_sessions::awaits_claims() const { return gathering_->look_count < lo
 void leader_sessions::open_if_ready() {
   if (way_.groups.lease_end(group_) <= way_.network.now()) return way_.groups.request_lease(group_);
   const bool is_patient = awaits_claims();
-  for (const auto& [node, guest] : guests_) {
+  for (const auto& [node, session] : sessions_) {
     if (gathering_->shown.contains(node)) continue;
     if (node == way_.node.number || way_.gate.holds_back(node) || (is_patient && way_.groups.hears(node)))
       return;
   }
-  // A node that has a seat may not have its session with this one yet.
-  const auto is_coming = [this](const holder_set::seat& one) {
-    return !guests_.contains(one.node) && way_.groups.hears(one.node);
+  // A node in the holder set may not have its session with this one yet.
+  const auto is_coming = [this](const holder_set::entry& one) {
+    return !sessions_.contains(one.node) && way_.groups.hears(one.node);
   };
   for (const auto& [node, one] : gathering_->shown) {
-    if (is_patient && std::any_of(one.seats.begin(), one.seats.end(), is_coming)) return;
+    if (is_patient && std::any_of(one.entries.begin(), one.entries.end(), is_coming)) return;
   }
   open(*std::exchange(gathering_, std::nullopt));
 }
 
 void leader_sessions::open(const gathering& all) {
-  seating_ = holder_set::following(epoch_, all.shown);
+  holder_set_ = holder_set::following(epoch_, all.shown);
   std::map<mailbox_id, std::shared_ptr<claims>> gathered;
-  // The consumers of a node that once lost its seat came anew when it got the present one.
+  // The consumers of a node that was once removed from the holder set came anew when it was added again.
   std::multimap<std::tuple<mailbox_id, std::uint64_t, std::uint64_t>, claims::holder> in_order;
   for (const auto& [node, claimed] : all.claimed) {
-    const auto since = seating_.since(node);
+    const auto since = holder_set_.since(node);
     const bool is_kept = since == all.shown.at(node).since(node);
     for (const auto& one : claimed) {
       auto& its = gathered[one.to.id];
@@ -160,35 +160,36 @@ void leader_sessions::open(const gathering& all) {
       its->answers.insert(its->answers.end(), one.answers.begin(), one.answers.end());
       for (const auto& holder : one.holders) {
         in_order.emplace(std::tuple{one.to.id, std::max(since, holder.rank), holder.rank},
-                         guests_.at(node).receive(holder, is_kept, *its));
+                         sessions_.at(node).receive(holder, is_kept, *its));
       }
     }
   }
   for (auto& [key, holder] : in_order) gathered.at(std::get<0>(key))->holders.push_back(std::move(holder));
   way_.leads.open(group_, std::move(gathered));
   for (const auto& [node, claimed] : all.claimed) {
-    for (const auto& one : claimed) guests_.at(node).enter(one);
+    for (const auto& one : claimed) sessions_.at(node).enter(one);
   }
-  tell_seating();
+  send_holder_set();
 }
 
 // --- news ---------------------------------------------------------------------------------------------------------
 
 void leader_sessions::on_news(std::vector<heard_news>& all) {
   for (auto& one : all) {
-    const auto rank = std::holds_alternative<reply>(one.what) ? ++seating_.rank : 0;
-    if (auto* guest = find(one.node, one.attachment)) guest->tell(client_news{{}, std::move(one.what), rank});
+    const auto rank = std::holds_alternative<reply>(one.what) ? ++holder_set_.rank : 0;
+    if (auto* session = find(one.node, one.attachment))
+      session->tell(client_news{{}, std::move(one.what), rank});
   }
   send_gathered();
 }
 
-void leader_sessions::tell_seating() {
-  for (const auto& seat : seating_.seats) guests_.at(seat.node).tell(seating_);
+void leader_sessions::send_holder_set() {
+  for (const auto& entry : holder_set_.entries) sessions_.at(entry.node).tell(holder_set_);
   send_gathered();
 }
 
 void leader_sessions::send_gathered() {
-  for (auto& [node, guest] : guests_) guest.send_gathered();
+  for (auto& [node, session] : sessions_) session.send_gathered();
 }
 
 }  // namespace posthorn::cluster

@@ -50,13 +50,13 @@ private:
 
   [[nodiscard]] leader_session* find(node_number node, std::uint64_t attachment);
   void dismiss(node_number node);
-  void on_claim(node_number from, leader_session& guest, lead_part& claim);
+  void on_claim(node_number from, leader_session& session, lead_part& claim);
   void retry_later();
   [[nodiscard]] bool awaits_claims() const;
   void open_if_ready();
   void open(const gathering& all);
   void on_news(std::vector<heard_news>& all);
-  void tell_seating();
+  void send_holder_set();
   void send_gathered();
 
   failover_transport& way_;
@@ -64,11 +64,11 @@ private:
   const std::uint64_t epoch_, look_count_max_;
   const std::shared_ptr<intake<heard_news>> news_;
 
-  std::map<node_number, leader_session> guests_;
+  std::map<node_number, leader_session> sessions_;
   std::uint64_t last_attachment_ = 0;
   bool is_retry_due_ = false;
   std::optional<gathering> gathering_ = gathering{};
-  holder_set seating_;  // has no seats while claims are gathered
+  holder_set holder_set_;  // has no entries while claims are gathered
 };
 
 }  // namespace posthorn::cluster

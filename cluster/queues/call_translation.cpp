@@ -55,8 +55,8 @@ void limit_copies::on(const limit_answered& answered) {
     limit->on_answered(answered.count);
 }
 
-connection_actor make_stand_in(caf::actor_system& system, watched by_queues,
-                               std::function<void(news_message)> hear) {
+connection_actor make_remote_client(caf::actor_system& system, watched by_queues,
+                                    std::function<void(news_message)> hear) {
   const auto made = by_queues == watched::yes ? system.spawn<caf::actor_companion, caf::hidden>()
                                               : system.spawn<unwatched_companion, caf::hidden>();
   caf::logger::set_current_actor_system(nullptr);  // see durable/requests/request_port.cpp
@@ -67,7 +67,7 @@ connection_actor make_stand_in(caf::actor_system& system, watched by_queues,
   return caf::actor_cast<connection_actor>(made);
 }
 
-void end_stand_in(const connection_actor& handle) {
+void end_remote_client(const connection_actor& handle) {
   auto* companion = caf::actor_cast<caf::actor_companion*>(handle);
   companion->on_exit();
   companion->cleanup(caf::error{}, companion->home_system().dummy_execution_unit());

@@ -1,5 +1,5 @@
 // A client's message refers to things that are local to its node: its connection, its channel's prefetch
-// limit, a time. For a mailbox on another node, these are translated to a proxy connection (*stand-in*), a
+// limit, a time. For a mailbox on another node, these are translated to a *remote client*, a
 // copy of the limit and a date.
 //
 // Threads   the cluster's.
@@ -33,17 +33,17 @@ private:
   std::size_t swept_at_ = 0;
 };
 
-// With `no`, queues are not notified when the stand-in ends, so it need not remember every queue that it has
+// With `no`, queues are not notified when the remote client ends, so it need not remember every queue that it has
 // used.
 enum class watched : bool { no, yes };
-// Creates a stand-in, which queues treat as a local connection. `hear` runs on the thread of the sending
+// Creates a remote client, which queues treat as a local connection. `hear` runs on the thread of the sending
 // queue.
-[[nodiscard]] connection_actor make_stand_in(caf::actor_system& system, watched by_queues,
-                                             std::function<void(news_message)> hear);
-void end_stand_in(const connection_actor& handle);
+[[nodiscard]] connection_actor make_remote_client(caf::actor_system& system, watched by_queues,
+                                                  std::function<void(news_message)> hear);
+void end_remote_client(const connection_actor& handle);
 
 [[nodiscard]] queue_call call_to(queue_port& proxy, call_message what, client_key client = {});
-// Rewrites the call's message as if the stand-in `from` had sent it.
+// Rewrites the call's message as if the remote client `from` had sent it.
 void receive_call(queue_call& call, const connection_actor& from, connection_id by, limit_copies& limits,
                   const node_clock& clock);
 

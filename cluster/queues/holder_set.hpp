@@ -1,7 +1,6 @@
-// A holder set lists the nodes whose clients may hold unacked messages of a journal group; each such node has
-// a *seat*. The leader sends the new set to all of them before it redelivers the messages of a node that lost
-// its seat. The nodes show their sets to the next leader, which can thus reject claims that were already void
-// before it took over.
+// A holder set lists the nodes whose clients may hold unacked messages of a Raft group. The leader sends the
+// new set to all of them before it redelivers the messages of a node that it has removed. The nodes show their
+// sets to the next leader, which can thus reject claims that were already void before it took over.
 //
 // Threads   a plain value.
 #pragma once
@@ -17,32 +16,32 @@
 namespace posthorn::cluster {
 
 struct holder_set {
-  struct seat {
+  struct entry {
     node_number node{};
     std::uint64_t since = 0;  // the node has lost no unacked messages since this rank
   };
 
   std::uint64_t epoch = 0;
-  std::uint64_t rank = 0;  // counts seat changes and new consumers, across leader changes
-  std::vector<seat> seats{};
+  std::uint64_t rank = 0;  // counts changed entries and new consumers, across leader changes
+  std::vector<entry> entries{};
 
-  // Returns 0 if the node has no seat.
+  // Returns 0 if the node is not in the set.
   [[nodiscard]] std::uint64_t since(node_number node) const noexcept {
     const auto found =
-        std::find_if(seats.begin(), seats.end(), [node](const seat& s) { return s.node == node; });
-    return found == seats.end() ? 0 : found->since;
+        std::find_if(entries.begin(), entries.end(), [node](const entry& one) { return one.node == node; });
+    return found == entries.end() ? 0 : found->since;
   }
   void remove(node_number node) {
-    std::erase_if(seats, [node](const seat& s) { return s.node == node; });
+    std::erase_if(entries, [node](const entry& one) { return one.node == node; });
     ++rank;
   }
-  // Gives the node a seat that differs from its seat in `shown`, the set that it presented.
+  // Gives the node an entry that differs from its entry in `shown`, the set that it presented.
   void add(node_number node, const holder_set& shown) {
     rank = std::max(rank, shown.rank) + 1;
-    seats.push_back({node, rank});
+    entries.push_back({node, rank});
   }
 
-  // Returns the first holder set of a new leader. A node keeps its seat if that seat is the same in its own
+  // Returns the first holder set of a new leader. A node keeps its entry if that entry is the same in its own
   // set and in the newest set.
   [[nodiscard]] static holder_set following(std::uint64_t lead,
                                             const std::map<node_number, holder_set>& shown) {
@@ -53,7 +52,7 @@ struct holder_set {
     }
     for (const auto& [node, one] : shown) {
       if (const auto own = one.since(node); own != 0 && own == newest.since(node)) {
-        out.seats.push_back({node, own});
+        out.entries.push_back({node, own});
       } else {
         out.add(node, one);
       }

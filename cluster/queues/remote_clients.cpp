@@ -17,7 +17,7 @@ publisher_id of_connection(connection_id connection, publisher_id publisher) noe
 }  // namespace
 
 void remote_clients::on(node_number from, queue_call& call, bool knows_all) {
-  auto& speaker = stand_in_for(from, call.client);
+  auto& speaker = remote_client_for(from, call.client);
   const auto queue = way_.find(call.to);
   receive_call(call, speaker.handle, speaker.id, nodes_[from].limits, way_.node.clock);
   if (queue) note_consumers(from, call, queue);
@@ -51,13 +51,13 @@ void remote_clients::note_consumers(node_number from, const queue_call& call,
   of.consumed[queue->id] = queue;
 }
 
-remote_clients::stand_in& remote_clients::stand_in_for(node_number from, client_key key) {
+remote_clients::remote_client& remote_clients::remote_client_for(node_number from, client_key key) {
   if (key == client_key{}) return nobody_;
   auto& one = nodes_[from].clients[key];
   if (one.handle) return one;
   one.id = node_context::next_id<connection_id>(way_.node.last_connection);
   one.handle =
-      make_stand_in(way_.node.system, watched::yes, [this, from, key, id = one.id](news_message heard) {
+      make_remote_client(way_.node.system, watched::yes, [this, from, key, id = one.id](news_message heard) {
         way_.network.post([this, from, id, news = client_news{key, std::move(heard)}]() mutable {
           pass_on(from, id, news);
         });
@@ -81,7 +81,7 @@ void remote_clients::on(node_number from, const limit_answered& answered) {
 }
 
 void remote_clients::on(node_number from, const client_gone& gone) {
-  if (const auto one = nodes_[from].clients.extract(gone.client)) end_stand_in(one.mapped().handle);
+  if (const auto one = nodes_[from].clients.extract(gone.client)) end_remote_client(one.mapped().handle);
 }
 
 void remote_clients::on_down(node_number node) {
@@ -89,7 +89,7 @@ void remote_clients::on_down(node_number node) {
   for (const auto& [id, consumed] : nodes_[node].consumed) {
     if (const auto queue = consumed.lock(); queue && queue->consumers != 0) queue->last_consumer = left;
   }
-  for (const auto& [key, one] : nodes_[node].clients) end_stand_in(one.handle);
+  for (const auto& [key, one] : nodes_[node].clients) end_remote_client(one.handle);
   nodes_.erase(node);
 }
 

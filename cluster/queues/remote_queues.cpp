@@ -21,7 +21,7 @@ remote_queues::remote_queues(node_context& context, links& to_others, shared_sch
     : traffic_transport{context, to_others},
       schema_{schema},
       gate_{to_others, schema, [this](node_number from, traffic& come) { take(from, come); }},
-      stand_ins_{*this},
+      remote_clients_{*this},
       courier_{*this, addresses_} {
   proxies_.emplace(static_cast<traffic_transport&>(*this));
   network.listen(topic::queues,
@@ -101,7 +101,7 @@ void remote_queues::on_down(node_number other) {
   gate_.on_down(other);
   peers_.erase(other);
   proxies_->on_down(other);
-  stand_ins_.on_down(other);
+  remote_clients_.on_down(other);
   courier_.on_down(other);
 }
 
@@ -114,7 +114,7 @@ void remote_queues::take(node_number from, traffic& come) {
     std::visit(
         [&]<class Item>(Item& item) {
           if constexpr (std::is_same_v<Item, queue_call>) {
-            stand_ins_.on(from, item, knows_all);
+            remote_clients_.on(from, item, knows_all);
           } else if constexpr (std::is_same_v<Item, client_news>) {
             proxies_->on(from, item);
           } else if constexpr (std::is_same_v<Item, parcel> || std::is_same_v<Item, receipt>) {
@@ -123,7 +123,7 @@ void remote_queues::take(node_number from, traffic& come) {
           } else if constexpr (std::is_same_v<Item, direct_reply>) {
             if (const auto direct = node.answers.load()) direct->answer(item.address, item.message);
           } else {
-            stand_ins_.on(from, item);
+            remote_clients_.on(from, item);
           }
         },
         any);

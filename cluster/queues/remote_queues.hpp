@@ -61,7 +61,7 @@ private:
   broker* broker_ = nullptr;
   address_registry addresses_;
   std::optional<proxies> proxies_;
-  remote_clients stand_ins_;
+  remote_clients remote_clients_;
   outbox_relay courier_;
   std::map<node_number, peer> peers_;
 

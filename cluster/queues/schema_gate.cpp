@@ -39,7 +39,8 @@ void schema_gate::name_index(traffic& out) const {
 void schema_gate::on_frame(node_number from, const frame& come) {
   auto read = traffic_in(come);
   if (!read) return network_.drop(from, read.error().text);
-  // An invitation outdates all earlier news of its group, and a late answer would cost the node its seat.
+  // An invitation outdates all earlier news of its group, and a late answer would remove the node from the
+  // holder set.
   if (read->lead.group != group_id{} && read->lead.step == lead_step::invite) return take_(from, *read);
   auto& early = early_[from];
   if (!early.empty() || waits(*read)) return early.push_back(std::move(*read));

@@ -18,15 +18,15 @@ struct Traffic {
     attachment @2 :UInt64;
     step @3 :UInt8;  # 0: invite, 1: news, 2: end, 3: claim, 4: calls, 5: probe
     time @4 :Int64;
-    seating @5 :Seating;
+    holderSet @5 :HolderSet;
     claimed @6 :List(Claims);
   }
-  struct Seating {
+  struct HolderSet {
     epoch @0 :UInt64;
     rank @1 :UInt64;
-    seats @2 :List(Seat);
+    entries @2 :List(HolderEntry);
   }
-  struct Seat {
+  struct HolderEntry {
     node @0 :UInt64;
     since @1 :UInt64;
   }
@@ -44,13 +44,13 @@ struct Traffic {
 
   struct Item {
     union {
-      call @0 :Call;  # proxy -> stand-in
-      clientGone @1 :UInt64;  # proxy -> stand-in: all that the client holds goes back
-      limitAnswered :group {  # proxy -> stand-in: so many deliveries under a channel's limit were answered
+      call @0 :Call;  # proxy -> remote client
+      clientGone @1 :UInt64;  # proxy -> remote client: all that the client holds goes back
+      limitAnswered :group {  # proxy -> remote client: so many deliveries under a channel's limit were answered
         limit @2 :UInt64;
         count @3 :UInt64;
       }
-      news @4 :News;  # stand-in -> proxy
+      news @4 :News;  # remote client -> proxy
       directReply :group {
         address @5 :Data;
         message @6 :UInt32;

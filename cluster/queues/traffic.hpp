@@ -105,7 +105,7 @@ struct lead_part {
   // From the clients' node: the time on its clock. From the leader: the time, on that same clock, until which
   // deliveries may be sent to clients, or 0.
   std::int64_t time = 0;
-  std::optional<holder_set> seated{};
+  std::optional<holder_set> holder_nodes{};
   std::vector<mailbox_claims> claimed{};  // they take effect before the items
 };
 

@@ -198,9 +198,9 @@ private:
             text_of(r.getDepartedWhy())};
   }
 
-  static holder_set::seat get(Traffic::Seat::Reader r) { return {{r.getNode()}, r.getSince()}; }
-  holder_set get(Traffic::Seating::Reader r) {
-    return {r.getEpoch(), r.getRank(), all<holder_set::seat>(r.getSeats())};
+  static holder_set::entry get(Traffic::HolderEntry::Reader r) { return {{r.getNode()}, r.getSince()}; }
+  holder_set get(Traffic::HolderSet::Reader r) {
+    return {r.getEpoch(), r.getRank(), all<holder_set::entry>(r.getEntries())};
   }
   mailbox_claims::holder get(Traffic::Holder::Reader r) {
     if (!r.getCall().isConsume()) fault_ = "a claim without a consumer";
@@ -212,7 +212,7 @@ private:
   lead_part get(Traffic::Lead::Reader r) {
     lead_part out{
         {r.getGroup()}, r.getEpoch(), r.getAttachment(), up_to(lead_step::probe, r.getStep()), r.getTime()};
-    if (r.hasSeating()) out.seated = get(r.getSeating());
+    if (r.hasHolderSet()) out.holder_nodes = get(r.getHolderSet());
     out.claimed = all<mailbox_claims>(r.getClaimed());
     return out;
   }

@@ -241,7 +241,7 @@ private:
 
   // --- leads ---
 
-  static void put(Traffic::Seat::Builder to, const holder_set::seat& one) {
+  static void put(Traffic::HolderEntry::Builder to, const holder_set::entry& one) {
     to.setNode(one.node.value);
     to.setSince(one.since);
   }
@@ -263,11 +263,11 @@ private:
     to.setStep(static_cast<std::uint8_t>(lead.step));
     to.setTime(lead.time);
     put_all(to.initClaimed(size(lead.claimed)), lead.claimed);
-    if (!lead.seated) return;
-    auto seated = to.initSeating();
-    seated.setEpoch(lead.seated->epoch);
-    seated.setRank(lead.seated->rank);
-    put_all(seated.initSeats(size(lead.seated->seats)), lead.seated->seats);
+    if (!lead.holder_nodes) return;
+    auto holder_nodes = to.initHolderSet();
+    holder_nodes.setEpoch(lead.holder_nodes->epoch);
+    holder_nodes.setRank(lead.holder_nodes->rank);
+    put_all(holder_nodes.initEntries(size(lead.holder_nodes->entries)), lead.holder_nodes->entries);
   }
 
   // --- items ---
