@@ -9,6 +9,7 @@
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/kinds/served_kind.hpp"
 #include "durable/turns/joined_reason.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_senders.hpp"

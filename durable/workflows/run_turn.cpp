@@ -4,7 +4,6 @@
 #include "broker/interfaces/requests.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
-#include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_attempts.hpp"
 #include "durable/workflows/run_commands.hpp"
