@@ -104,11 +104,16 @@ void serving::start(std::function<void(workers::worker_id)> on_attached) {
   const auto attach = [this, then = std::move(on_attached)](const result<void>& stored) {
     if (!stored) return out_.fail(stored.error().text, stored.error().code != errc::refused);
     id_ = hub_->attach(info_, outbox_);
-    if (id_ == 0) return out_.close("the node is stopping", /*may_retry=*/true);
-    join_tree();
+    if (id_ == 0)
+      return out_.close(is_direct() ? no_direct_reason : "the node is stopping", /*may_retry=*/true);
+    if (!is_direct()) join_tree();
     enforce_rights();
     if (!client_.is_closing()) then(id_);
   };
+  if (is_direct()) {
+    client_.handle().post([attach] { attach({}); });
+    return;
+  }
   // A registration needs a majority and a disk.
   if (const auto outage = outage_reason(node_); !outage.empty()) {
     if (!is_registered() || reach_of_service(node_, *info_.manifest).reachable == 0)
@@ -130,6 +135,7 @@ bool serving::is_registered() const {
 }
 
 void serving::on_outage(bool predates_outage) {
+  if (is_direct()) return;
   const auto reason = outage_reason(node_);
   const auto shards = reach_of_service(node_, *info_.manifest);
   const bool is_better_elsewhere =

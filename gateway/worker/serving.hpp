@@ -1,5 +1,6 @@
 // A connection that serves: it registers its release, and passes items between its worker and the hub. It
-// publishes nothing itself, so alarms do not block it.
+// publishes nothing itself, so alarms do not block it. A direct connection belongs to another node's worker.
+// It registers nothing, and is not listed as a worker.
 //
 // Threads   its connection's, within an event.
 // Limits    Items wait while the socket is congested. Credit limits the tasks among them, and `values_size_max`
@@ -14,6 +15,9 @@ namespace posthorn::worker_gateway {
 
 class serving {
 public:
+  static constexpr const char* no_direct_reason =
+      "this node does not know the worker, or already has its connection";
+
   serving(gateway::connection& client, item_output& out, worker_tree& tree, workers::worker_info info,
           std::chrono::milliseconds silence_max);
 
@@ -25,6 +29,8 @@ public:
   void enforce_rights();
   // Closes the connection if the worker is of more use at another node.
   void on_outage(bool predates_outage);
+  [[nodiscard]] bool is_direct() const noexcept { return info_.joins != 0; }
+  [[nodiscard]] const std::string& join_key() const noexcept { return info_.join_key; }
   void end(gateway::end_cause cause, const std::string& reason = {});
 
 private:

@@ -5,10 +5,13 @@
 #include "actors/woken_together.hpp"
 #include "base/json_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "durable/actor_registry.hpp"
 #include "durable/wait_reasons.hpp"
 
 #include <algorithm>
+#include <charconv>
+#include <random>
 
 namespace posthorn::worker_gateway {
 
@@ -39,6 +42,21 @@ bool names_feature(const workers::item& hello, const char* feature) {
     return one.is_string() && one.get_string() == feature;
   };
   return all != nullptr && all->is_array() && std::ranges::any_of(all->get_array(), is_it);
+}
+
+std::string new_join_key() {
+  std::random_device source;
+  std::uniform_int_distribution<std::uint64_t> any;
+  return workers::grant_text(any(source)) + workers::grant_text(any(source));
+}
+
+// Leaves the manifest null if the node does not know the worker.
+void read_joined_worker(const workers::fields& joins, const node_context& node, workers::worker_info& info) {
+  const auto id = joins.text("worker");
+  if (std::from_chars(id.data(), id.data() + id.size(), info.joins).ec != std::errc{})
+    throw workers::invalid_item{"the field 'worker' must be the id from a 'welcome'"};
+  info.join_key = joins.text("key");
+  info.manifest = node.actors->workers()->manifest_to_join(info.joins, info.join_key);
 }
 
 }  // namespace
@@ -189,12 +207,20 @@ void session::open(broker::login verdict, const gateway::open_request& wanted) {
 
 void session::greet(const workers::item& hello) {
   auto info = workers::read_hello(hello);
+  const auto& node = client_.server().node.context();
+  if (const workers::fields given{hello}; given.has("joins") && !guard_) {
+    read_joined_worker(given.object("joins"), node, info);
+    is_waiting_ = true;
+    if (!info.manifest) return out_.close(serving::no_direct_reason, /*may_retry=*/true);
+  } else if (info.manifest && node.others != nullptr && is_upgraded_everywhere(node.schema)) {
+    info.join_key = new_join_key();
+  }
   if (!info.manifest) {
     const auto& own = client_.session();
     caller_ = guard_ ? calling::caller{guard_->holder().account, guard_->holder().user_text, false, true}
                      : calling::caller{own.account(), user_text_of(own.user(), own.external().get()),
                                        names_feature(hello, "wait-reasons")};
-    caller_.opened_at = client_.server().node.context().now();
+    caller_.opened_at = node.now();
     polling_.emplace(client_, out_);
     return welcome(0);
   }
@@ -213,6 +239,10 @@ void session::welcome(workers::worker_id id) {
   if (guard_) greeting.head["frameMax"] = greeting.head["bodyMax"] = live::holder_limits::message_size_max;
   // A request that is repeated under another account would be handled twice.
   if (!serving_) greeting.head["account"] = requests::scoped_digest(caller_.account, "welcome");
+  if (serving_ && !serving_->is_direct() && !serving_->join_key().empty()) {
+    greeting.head["features"].as_array().emplace_back("direct");
+    greeting.head["joinKey"] = serving_->join_key();
+  }
   if (is_debugging_) greeting.head["debug"] = true;
   add_expiry(greeting, "tokenExpiresIn");
   out_.add(greeting);

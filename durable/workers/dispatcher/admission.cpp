@@ -7,9 +7,7 @@ namespace posthorn::workers {
 
 namespace {
 
-std::size_t account_index(const claim_terms& terms) {
-  return std::size_t{terms.kind} * 3 + index_of(terms.in);
-}
+std::size_t account_index(const claim_terms& terms) { return admission::account_of(terms.kind, terms.in); }
 
 }  // namespace
 
@@ -65,8 +63,9 @@ void admission::remove(credit_claim& claim) {
 bool admission::fits(const claim_terms& terms) const {
   const auto& used = accounts_[account_index(terms)];
   const auto& limit = credit_[index_of(terms.in)];
-  return used.tasks == 0 || (used.tasks < std::min<std::uint64_t>(limit.tasks, used.tasks_max) &&
-                             used.bytes + terms.cost <= limit.bytes);
+  const auto tasks = used.tasks + used.lent.tasks;
+  return tasks == 0 || (tasks < std::min<std::uint64_t>(limit.tasks, used.tasks_max) &&
+                        used.bytes + used.lent.bytes + terms.cost <= limit.bytes);
 }
 
 bool admission::is_isolation_possible(const claim_terms& terms) const {
@@ -74,7 +73,8 @@ bool admission::is_isolation_possible(const claim_terms& terms) const {
   const bool is_query = terms.in == lane::queries;
   if (terms.isolated == isolation::suspect)
     return !runs_suspect_[index_of(terms.in)] && (is_query || alone_.empty());
-  return !runs_suspect_[index_of(lane::queries)] && turns_running_ == (is_query ? turns_reading_ : 0);
+  return !runs_suspect_[index_of(lane::queries)] &&
+         turns_running_ + lent_turns_running_ == (is_query ? turns_reading_ + lent_turns_reading_ : 0);
 }
 
 // Returns the accounts in which an isolated claim lacks only credit.
@@ -129,6 +129,71 @@ void admission::stop_waiting(const credit_claim& claim) {
   const auto index = account_index(claim.terms);
   accounts_[index].waiting.erase({claim.leader, claim.ticket});
   if (accounts_[index].waiting.empty()) backlogged_.erase(index);
+}
+
+// --- loans ---
+
+credit_usage& credit_usage::operator+=(const credit_usage& other) {
+  for (const auto& [index, used] : other.accounts) {
+    accounts[index].tasks += used.tasks;
+    accounts[index].bytes += used.bytes;
+  }
+  turns_running += other.turns_running;
+  turns_reading += other.turns_reading;
+  return *this;
+}
+
+credit_usage admission::usage() const {
+  credit_usage out{.turns_running = turns_running_, .turns_reading = turns_reading_};
+  for (std::size_t index = 0; index < accounts_.size(); ++index) {
+    if (const auto& used = accounts_[index]; used.tasks > 0) out.accounts[index] = {used.tasks, used.bytes};
+  }
+  return out;
+}
+
+credit_usage admission::most_usage(credit_usage before, const worker_credit& loan) const {
+  for (std::size_t index = 0; index < accounts_.size(); ++index) {
+    const auto& limit = loan[index % 3];
+    if (limit.tasks == 0 || !accounts_[index].is_lendable()) continue;
+    auto& most = before.accounts[index];
+    most = {std::max<std::uint64_t>(most.tasks, limit.tasks),
+            std::max<std::uint64_t>(most.bytes, limit.bytes)};
+  }
+  // A turn may start there at any time, so nothing can run alone.
+  before.turns_running = 1;
+  before.turns_reading = 0;
+  return before;
+}
+
+bool admission::can_lend(const credit_usage& total) const {
+  return std::ranges::all_of(total.accounts, [this](const auto& entry) {
+    const auto& [index, lent] = entry;
+    const auto& limit = credit_[index % 3];
+    return index < accounts_.size() && accounts_[index].tasks + lent.tasks <= limit.tasks &&
+           accounts_[index].bytes + lent.bytes <= limit.bytes;
+  });
+}
+
+void admission::set_lent(const credit_usage& total) {
+  for (std::size_t index = 0; index < accounts_.size(); ++index) {
+    const auto found = total.accounts.find(index);
+    accounts_[index].lent = found == total.accounts.end() ? credit_usage::amount{} : found->second;
+  }
+  lent_turns_running_ = total.turns_running;
+  lent_turns_reading_ = total.turns_reading;
+}
+
+bool admission::is_contended() const {
+  return runs_alone_ || !alone_.empty() || !suspects_.empty() ||
+         std::ranges::any_of(backlogged_,
+                             [this](std::size_t index) { return accounts_[index].is_lendable(); });
+}
+
+bool admission::fits_loan(const claim_terms& terms) const {
+  const auto& used = accounts_.at(account_index(terms));
+  const auto& limit = credit_[index_of(terms.in)];
+  return terms.isolated == isolation::none && used.is_lendable() && used.tasks < limit.tasks &&
+         used.bytes + terms.cost <= limit.bytes;
 }
 
 }  // namespace posthorn::workers

@@ -30,6 +30,19 @@ struct credit_claim {
   bool is_reading = false;
 };
 
+// The credit that the tasks of a direct connection use, or may use.
+struct credit_usage {
+  struct amount {
+    std::uint64_t tasks = 0, bytes = 0;
+    bool operator==(const amount&) const = default;
+  };
+  std::map<std::size_t, amount> accounts{};  // by `admission::account_of`; only those with tasks
+  std::size_t turns_running = 0, turns_reading = 0;
+
+  credit_usage& operator+=(const credit_usage& other);
+  bool operator==(const credit_usage&) const = default;
+};
+
 class admission {
 public:
   using claim_list = std::vector<credit_claim*>;
@@ -50,12 +63,31 @@ public:
   void stop_running(credit_claim& claim);
   void remove(credit_claim& claim);
 
+  // The rest serves loans (credit_loans.hpp).
+  [[nodiscard]] static constexpr std::size_t account_of(std::uint32_t kind, lane in) noexcept {
+    return std::size_t{kind} * 3 + index_of(in);
+  }
+  [[nodiscard]] const worker_credit& credit() const noexcept { return credit_; }
+  // Covers only the claims of this gate.
+  [[nodiscard]] credit_usage usage() const;
+  // Returns the most that a connection can use with a loan, if it has these tasks from before.
+  [[nodiscard]] credit_usage most_usage(credit_usage before, const worker_credit& loan) const;
+  [[nodiscard]] bool can_lend(const credit_usage& total) const;
+  void set_lent(const credit_usage& total);
+  // Returns true if a loan could delay a claim, or break its isolation.
+  [[nodiscard]] bool is_contended() const;
+  // The credit of this gate is a loan, so not even a single task may exceed it.
+  [[nodiscard]] bool fits_loan(const claim_terms& terms) const;
+
 private:
   // The credit of one kind in one lane.
   struct account {
     std::uint64_t tasks = 0, bytes = 0, tasks_max = UINT64_MAX;
     std::map<std::pair<node_number, std::uint64_t>, credit_claim*> waiting{};  // by leader and ticket
     node_number served_last{};
+    credit_usage::amount lent{};
+
+    [[nodiscard]] bool is_lendable() const noexcept { return tasks_max == UINT64_MAX; }
   };
 
   [[nodiscard]] bool fits(const claim_terms& terms) const;
@@ -69,7 +101,7 @@ private:
   std::vector<account> accounts_;
   std::set<std::size_t> backlogged_;  // the accounts with waiting claims
   claim_list alone_, suspects_;       // They wait. A leader has at most one of each for an account.
-  std::size_t turns_running_ = 0, turns_reading_ = 0;
+  std::size_t turns_running_ = 0, turns_reading_ = 0, lent_turns_running_ = 0, lent_turns_reading_ = 0;
   std::array<bool, 3> runs_suspect_{};
   bool runs_alone_ = false, owes_round_ = false;
 };

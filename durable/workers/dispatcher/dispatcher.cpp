@@ -196,15 +196,19 @@ void dispatcher::release_claims(task& of, std::uint64_t except) {
   }
 }
 
-void dispatcher::send(const task& of, const claim& about, hub_verb verb, item content) {
+hub_message dispatcher::message_of(const task& of, const claim& about, hub_verb verb, item content) {
   const auto& spec = of.spec;
-  out_.send(about.on->at->node,
-            {verb,
-             about.on->at->id,
-             of.grant,
-             about.ticket,
-             std::move(content),
-             {about.on->kind, spec.in, spec.isolated, spec.cost, spec.results_max, spec.timeout.count()}});
+  return {verb,
+          about.on->at->id,
+          of.grant,
+          about.ticket,
+          std::move(content),
+          {about.on->kind, spec.in, spec.isolated, spec.cost, spec.results_max, spec.timeout.count()}};
+}
+
+void dispatcher::send(const task& of, const claim& about, hub_verb verb, item content) {
+  out_.send(about.is_direct ? out_.self : about.on->at->node,
+            message_of(of, about, verb, std::move(content)));
 }
 
 }  // namespace posthorn::workers

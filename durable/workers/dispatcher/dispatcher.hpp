@@ -2,6 +2,7 @@
 //
 // A task claims credit at the best worker. If that is busy, the claim stays there, and the task may claim at another.
 // The first permit wins, so a task never waits for one worker while another is idle.
+// If the worker has a direct connection to this node, the claim uses the loan of that as long as it lasts.
 //
 //   queued --claim--> asking --permit--> started --last event--> over
 //     ^----busy--------'                 Without its lease, a task is `unleased` instead of asking or starting.
@@ -13,6 +14,7 @@
 #include <unordered_map>
 
 #include "durable/workers/dispatcher/release_table.hpp"
+#include "durable/workers/dispatcher/worker_pool.hpp"
 
 namespace posthorn::workers {
 
@@ -28,7 +30,8 @@ struct waiting_report {
 
 class dispatcher {
 public:
-  dispatcher(hub_effects& out, release_table& releases) : out_{out}, releases_{releases} {}
+  dispatcher(hub_effects& out, release_table& releases, worker_pool& pool)
+      : out_{out}, releases_{releases}, pool_{pool} {}
 
   // See `task_router`.
   void submit(grant_id grant, task_spec spec, item content, std::shared_ptr<task_owner> owner);
@@ -48,6 +51,9 @@ public:
   void send_claims();
 
   [[nodiscard]] bool has_workers(std::string_view service, std::string_view release) const;
+  // Returns the offer and the home of another node's worker. The offer is null unless this is its key.
+  [[nodiscard]] std::pair<const worker_offer*, node_number> find_offer(worker_id id,
+                                                                       std::string_view key) const;
   [[nodiscard]] std::vector<waiting_report> waiting() const;
   // Unless it is null, it reports the actors that sleep until a worker has credit. It sets neither `release` nor `waits_for`.
   std::function<std::vector<waiting_report>()> sleeping;
@@ -73,6 +79,7 @@ private:
     candidate* on = nullptr;
     std::uint64_t ticket = 0;
     claim_phase is = unanswered;
+    bool is_direct = false;  // This node's pool has it, and not the worker's home.
   };
   // The unstarted tasks of a channel that can use the same workers.
   struct backlog {
@@ -112,6 +119,8 @@ private:
   void set_phase(task& of, claim& which, claim_phase next);
   void release_claim(task& of, std::uint64_t ticket);
   void release_claims(task& of, std::uint64_t except = 0);
+  [[nodiscard]] static hub_message message_of(const task& of, const claim& about, hub_verb verb,
+                                              item content = {});
   void send(const task& of, const claim& about, hub_verb verb, item content = {});
 
   // dispatcher_choice.cpp
@@ -130,6 +139,7 @@ private:
 
   hub_effects& out_;
   release_table& releases_;
+  worker_pool& pool_;
   std::unordered_map<grant_id, task> tasks_;
   std::map<worker_id, worker> workers_;
   std::map<std::tuple<std::string, std::string, lane, isolation>, channel, std::less<>> channels_;

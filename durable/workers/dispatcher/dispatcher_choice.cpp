@@ -109,7 +109,10 @@ bool dispatcher::send_next_claim(channel& from) {
   ++chosen->claims[unanswered];
   chosen->at->claims.emplace(last_ticket_, first);
   first->claims.push_back({chosen, last_ticket_});
-  send(*first, first->claims.back(), hub_verb::claim);
+  auto& added = first->claims.back();
+  added.is_direct =
+      chosen->at->node != out_.self && pool_.claim_directly(message_of(*first, added, hub_verb::claim));
+  if (!added.is_direct) send(*first, added, hub_verb::claim);
   return true;
 }
 
@@ -125,7 +128,8 @@ dispatcher::candidate* dispatcher::choose(const task& which) const {
     const bool is_full =
         load >= (spec.isolated == isolation::none ? one.at->offer.tasks_max[index_of(spec.in)] : 1);
     if (is_full && one.claims[unanswered] > 0) continue;
-    const std::tuple order{is_full, id != spec.preferred, one.at->node != out_.self, load, one.last_ticket};
+    const bool is_relayed = one.at->node != out_.self && !pool_.has_loan(id);
+    const std::tuple order{is_full, id != spec.preferred, is_relayed, load, one.last_ticket};
     if (best != nullptr && best_order <= order) continue;
     best = &one;
     best_order = order;
@@ -147,6 +151,14 @@ bool dispatcher::has_workers(std::string_view service, std::string_view release)
   return std::any_of(workers_.begin(), workers_.end(), [&](const auto& one) {
     return one.second.offer.service == service && (release.empty() || one.second.offer.release == release);
   });
+}
+
+std::pair<const worker_offer*, node_number> dispatcher::find_offer(worker_id id, std::string_view key) const {
+  const auto found = workers_.find(id);
+  if (found == workers_.end() || found->second.node == out_.self || key.empty() ||
+      found->second.offer.join_key != key)
+    return {};
+  return {&found->second.offer, found->second.node};
 }
 
 // The ranks follow the order of submission, except that a busy worker or an owner moves a task by a limited step.

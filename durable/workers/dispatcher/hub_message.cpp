@@ -21,7 +21,7 @@ constexpr std::size_t padded_to_words(std::size_t size) { return (size + 7) / 8 
 
 bool is_valid_header(const hub_header& header) {
   constexpr std::uint64_t timeout_max = std::uint64_t{1} << 62;
-  return hub_verb{header.verb} <= hub_verb::reset && lane{header.in} <= lane::steps &&
+  return hub_verb{header.verb} <= hub_verb::loan && lane{header.in} <= lane::steps &&
          isolation{header.isolated} <= isolation::alone && header.timeout <= timeout_max;
 }
 
@@ -45,7 +45,8 @@ item item_of(const worker_offer& offer) {
                    {"queries", offer.tasks_max[1]},
                    {"steps", offer.tasks_max[2]},
                    {"draining", offer.is_draining},
-                   {"started", offer.started_at}}};
+                   {"started", offer.started_at},
+                   {"key", offer.join_key}}};
 }
 
 worker_offer offer_in(const item& from) {
@@ -55,7 +56,8 @@ worker_offer offer_in(const item& from) {
                    .release = std::string{all.text("release")},
                    .tasks_max = {count("turns"), count("queries"), count("steps")},
                    .is_draining = all.flag("draining"),
-                   .started_at = all.number_or("started")};
+                   .started_at = all.number_or("started"),
+                   .join_key = std::string{all.text_or("key")}};
   for (const auto& one : all.objects("kinds"))
     out.kinds.push_back({std::string{one.text("name")}, static_cast<std::uint64_t>(one.number("version"))});
   return out;

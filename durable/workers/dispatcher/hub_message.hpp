@@ -4,6 +4,7 @@
 //   worker's node    [busy] permit       output, timed_out, then ended, lost or interrupted
 //
 // A task stays with its leader until it has a permit. So credit limits what is in flight between nodes.
+// With a loan (credit_loans.hpp), the leader's own node takes the part of the worker's node.
 //
 // Threads   plain values.
 #pragma once
@@ -30,9 +31,12 @@ enum class hub_verb : std::uint8_t {
   lost,
   interrupted,
   offer,    // has a `worker_offer`, which is new or has changed
-  gone,     // the worker's connection has ended
+  gone,     // the worker's connection has ended; has the field "lost" if it is to blame
   retired,  // has a service and a release for which the sender no longer waits
   reset,    // the sender has forgotten the receiver's claims and workers
+  // In these two, `grant` is the session of a direct connection, and `ticket` the number of the last loan or recall.
+  usage,  // has a `usage_report`
+  loan,   // has credit; without content, it is a recall
 };
 
 [[nodiscard]] constexpr std::size_t index_of(lane which) noexcept { return static_cast<std::size_t>(which); }
@@ -65,6 +69,7 @@ struct worker_offer {
   std::array<std::size_t, 3> tasks_max{};  // by `lane`
   bool is_draining = false;
   std::int64_t started_at = 0;  // of its process, by the clock of its node; 0 if unknown
+  std::string join_key{};       // see `worker_info::join_key`
 };
 
 [[nodiscard]] item item_of(const worker_offer& offer);

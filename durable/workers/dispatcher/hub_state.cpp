@@ -36,7 +36,24 @@ void hub_state::on_peer_message(node_number from, hub_message message) {
       message.content.head.empty())
     out.deferrable.warnings.emplace_back(
         "a task fails: another node has relayed an item that is too large or invalid");
+  if (verb == hub_verb::offer) pool.on_home_offer(message.worker);
+  if (verb == hub_verb::gone) {
+    // The tasks of its direct connection end first, and share the blame.
+    pool.on_home_gone(message.worker, fields{message.content}.flag("lost"));
+    deliver_own_messages();
+  }
   deliver(from, std::move(message));
+}
+
+worker_id hub_state::attach_direct(worker_info info, std::shared_ptr<worker_connection> connection) {
+  const auto id = info.joins;
+  const auto [offer, home] = tasks.find_offer(id, info.join_key);
+  // Claims name a kind by its position.
+  if (offer == nullptr ||
+      !std::ranges::equal(offer->kinds, info.manifest->kinds,
+                          [](const auto& one, const auto& other) { return one.name == other.name; }))
+    return 0;
+  return pool.attach_direct(home, std::move(info), std::move(connection)) ? id : 0;
 }
 
 void hub_state::deliver(node_number from, hub_message message) {
@@ -45,6 +62,8 @@ void hub_state::deliver(node_number from, hub_message message) {
     case hub_verb::start:
     case hub_verb::value:
     case hub_verb::abort:
+    case hub_verb::usage:
+    case hub_verb::loan:
     case hub_verb::release: return pool.on_message(from, std::move(message));
     case hub_verb::retired: releases.on_retired(message.content); return tasks.on_releases_changed();
     case hub_verb::reset: forget(from); return pool.offer_all(from);
@@ -52,9 +71,18 @@ void hub_state::deliver(node_number from, hub_message message) {
   }
 }
 
+void hub_state::deliver_own_messages() {
+  while (!out.to_self.empty()) {
+    auto next = std::move(out.to_self.front());
+    out.to_self.pop_front();
+    deliver(out.self, std::move(next));
+  }
+}
+
 void hub_state::forget(node_number peer) {
+  pool.on_node_lost(peer);
+  deliver_own_messages();
   tasks.on_node_lost(peer);
-  pool.on_leader_lost(peer);
 }
 
 void hub_state::on_time(bool sees_all_workers) {
@@ -69,11 +97,7 @@ std::int64_t hub_state::next_due() const {
 
 void hub_state::settle() {
   do {
-    while (!out.to_self.empty()) {
-      auto next = std::move(out.to_self.front());
-      out.to_self.pop_front();
-      deliver(out.self, std::move(next));
-    }
+    deliver_own_messages();
     tasks.send_claims();
   } while (!out.to_self.empty());
   for (const auto& [peer, messages] : out.to_others) contacted_.insert(peer);

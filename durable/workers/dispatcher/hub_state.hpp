@@ -20,6 +20,8 @@ public:
   void on_peer_down(node_number peer);
   void on_links_ended();
   void on_peer_message(node_number from, hub_message message);
+  // Returns the id of the worker, or 0 if it is unknown, or already has a connection to this node.
+  [[nodiscard]] worker_id attach_direct(worker_info info, std::shared_ptr<worker_connection> connection);
   [[nodiscard]] bool has_peer(node_number node) const { return peers_.contains(node); }
   // See `worker_hub::sees_all_workers`.
   void on_time(bool sees_all_workers = true);
@@ -29,6 +31,7 @@ public:
 
 private:
   void deliver(node_number from, hub_message message);
+  void deliver_own_messages();
   void forget(node_number peer);
 
   std::set<node_number> peers_;
@@ -37,8 +40,8 @@ private:
 public:
   hub_effects out;
   release_table releases{out};
-  dispatcher tasks{out, releases};
   worker_pool pool{out, peers_};
+  dispatcher tasks{out, releases, pool};
 };
 
 }  // namespace posthorn::workers

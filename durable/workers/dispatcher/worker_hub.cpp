@@ -84,9 +84,25 @@ public:
     change([&service](hub_state& state) { ++state.out.counters[service].poison; });
   }
 
+  std::shared_ptr<const service_manifest> manifest_to_join(worker_id worker,
+                                                           std::string_view key) const override {
+    return read([&](const hub_state& state) -> std::shared_ptr<const service_manifest> {
+      const auto* const offer = state.tasks.find_offer(worker, key).first;
+      const auto service = offer == nullptr ? services_.end() : services_.find(offer->service);
+      if (service == services_.end()) return nullptr;
+      for (const auto& one : service->second.releases) {
+        if (one.manifest->release == offer->release) return one.manifest;
+      }
+      return nullptr;
+    });
+  }
   worker_id attach(worker_info info, std::shared_ptr<worker_connection> connection) override {
     worker_id id = 0;
     change([&](hub_state& state) {
+      if (info.joins != 0) {
+        id = state.attach_direct(std::move(info), std::move(connection));
+        return;
+      }
       id = next_worker_id();
       state.pool.attach(id, std::move(info), std::move(connection));
     });

@@ -32,6 +32,10 @@ struct worker_info {
   worker_credit credit{};
   // When its process started, by the node's clock for durations; 0 if unknown.
   std::int64_t started_at = 0;
+  // A secret with which the process may open direct connections to other nodes. It is empty if it may not.
+  std::string join_key{};
+  // A direct connection has the id of its worker here, and no credit of its own.
+  worker_id joins = 0;
 
   [[nodiscard]] const std::string& display_name() const noexcept { return name.empty() ? address : name; }
 };
@@ -62,7 +66,10 @@ public:
 
 class worker_hub : public task_router {
 public:
-  // The manifest must be registered.
+  // Returns the manifest of another node's worker, or null unless this is its key.
+  [[nodiscard]] virtual std::shared_ptr<const service_manifest> manifest_to_join(
+      worker_id worker, std::string_view key) const = 0;
+  // The manifest must be registered. Returns 0 if the node is stopping, or cannot take this direct connection.
   [[nodiscard]] virtual worker_id attach(worker_info info, std::shared_ptr<worker_connection> connection) = 0;
   // Takes the items of a frame: result, miss, end, read, credit and drain. After an error, the connection has to close.
   [[nodiscard]] virtual result<void> receive(worker_id from, std::vector<item> items) = 0;

@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "access/service_manifest.hpp"
@@ -21,7 +22,8 @@ hub_message offer_message(const worker_report& of) {
                      .release = manifest.release,
                      .tasks_max = {credit[0].tasks, credit[1].tasks, credit[2].tasks},
                      .is_draining = of.is_draining,
-                     .started_at = of.info.started_at};
+                     .started_at = of.info.started_at,
+                     .join_key = of.info.join_key};
   for (const auto& kind : manifest.kinds) offer.kinds.push_back({kind.name, kind.version});
   return {.verb = hub_verb::offer, .worker = of.id, .content = item_of(offer)};
 }
@@ -44,17 +46,22 @@ worker_credit credit_in(const item& from) {
 // --- workers ---
 
 void worker_pool::attach(worker_id id, worker_info info, std::shared_ptr<worker_connection> connection) {
+  broadcast(offer_message(add(id, std::move(info), std::move(connection)).report));
+}
+
+worker_pool::worker& worker_pool::add(worker_id id, worker_info info,
+                                      std::shared_ptr<worker_connection> connection) {
   const auto& kinds = info.manifest->kinds;
   admission gate{kinds.size(), info.credit};
   for (std::uint32_t index = 0; index < kinds.size(); ++index) {
     if (kinds[index].is_activity && kinds[index].concurrency > 0)
       gate.limit_calls(index, static_cast<std::uint64_t>(kinds[index].concurrency));
   }
-  const auto [added, is_new] =
-      workers_.emplace(id, worker{{id, std::move(info), out_.date}, std::move(connection), std::move(gate)});
+  const auto [added, is_new] = workers_.emplace(
+      id, worker{{id, std::move(info), out_.date}, std::move(connection), std::move(gate), {out_, id}});
   expects(is_new, "a worker's id is unique");
   added->second.report.active_at = out_.now;
-  broadcast(offer_message(added->second.report));
+  return added->second;
 }
 
 result<void> worker_pool::receive(worker_id from, std::vector<item> items) {
@@ -71,7 +78,7 @@ result<void> worker_pool::receive(worker_id from, std::vector<item> items) {
   } catch (const invalid_item& failure) {
     return refused(failure.what());
   }
-  if (has_changed) broadcast(offer_message(sender.report));
+  if (has_changed && !sender.is_direct()) broadcast(offer_message(sender.report));
   admit(sender);
   if (sender.stuck < stuck_max) return {};
   return overloaded(std::to_string(sender.stuck) + " aborted tasks have not ended: restart the worker");
@@ -82,15 +89,24 @@ void worker_pool::detach(worker_id id, bool is_to_blame) {
   if (found == workers_.end()) return;
   auto& gone = found->second;
   const bool is_lost = is_to_blame && !gone.report.is_draining && gone.stuck < stuck_max;
-  if (is_lost) ++counters_of(gone).losses;
-  for (auto& [grant, open] : gone.tasks) {
-    check_at(gone, open, never_due);
-    report_progress(gone, open);
-    if (open.is == task::phase::started) report(gone, open, is_lost ? hub_verb::lost : hub_verb::interrupted);
+  for (auto& [grant, open] : gone.tasks) check_at(gone, open, never_due);
+  report_open_tasks(gone, is_lost);
+  if (gone.is_direct()) {
+    report_usage(gone, /*has_left=*/true);
+  } else {
+    if (is_lost) ++counters_of(gone).losses;
+    broadcast(
+        {.verb = hub_verb::gone, .worker = id, .content = {.head = {{"t", "gone"}, {"lost", is_lost}}}});
   }
-  broadcast({.verb = hub_verb::gone, .worker = id});
   out_.prompt.dropped.push_back(std::move(gone.connection));
   workers_.erase(found);
+}
+
+void worker_pool::report_open_tasks(worker& at, bool is_lost) {
+  for (auto& [grant, open] : at.tasks) {
+    report_progress(at, open);
+    if (open.is == task::phase::started) report(at, open, is_lost ? hub_verb::lost : hub_verb::interrupted);
+  }
 }
 
 void worker_pool::on_item(worker& from, item next) {
@@ -101,7 +117,9 @@ void worker_pool::on_item(worker& from, item next) {
     return;
   }
   if (type == "credit") {
+    if (from.is_direct()) throw invalid_item{"a direct connection may not send credit"};
     from.report.info.credit = credit_in(next);
+    from.lender.recall();
     return from.gate.set_credit(from.report.info.credit);
   }
   if (type == "warning") return on_warning(from, all);
@@ -208,6 +226,8 @@ void worker_pool::on_message(node_number from, hub_message message) {
   if (addressed == workers_.end()) return;  // `gone` is on its way
   auto& at = addressed->second;
   if (message.verb == hub_verb::claim) return on_claim(at, from, message);
+  if (message.verb == hub_verb::usage) return on_usage(at, from, message);
+  if (message.verb == hub_verb::loan) return on_loan(at, message);
   if (message.verb == hub_verb::abort && !message.content.head.empty())
     return out_.write(at.connection, std::move(message.content));
   const auto found = at.tasks.find(message.grant);
@@ -215,9 +235,13 @@ void worker_pool::on_message(node_number from, hub_message message) {
   auto& which = found->second;
   if (which.claim.leader != from || which.claim.ticket != message.ticket) return;
   if (message.verb == hub_verb::start) return on_start(at, which, std::move(message.content));
-  if (message.verb == hub_verb::value) return on_value(at, which, std::move(message.content));
-  if (message.verb == hub_verb::abort) return abort(at, which);
-  release(at, which);
+  if (message.verb == hub_verb::value) {
+    on_value(at, which, std::move(message.content));
+  } else if (message.verb == hub_verb::abort) {
+    abort(at, which);
+  } else {
+    release(at, which);
+  }
   admit(at);
 }
 
@@ -289,21 +313,28 @@ void worker_pool::erase(worker& at, task& which) {
 }
 
 void worker_pool::admit(worker& at) {
-  if (at.report.is_draining) return;
-  for (const auto* const claim : at.gate.admit())
-    out_.send(claim->leader, {hub_verb::permit, at.report.id, claim->grant, claim->ticket});
+  if (!at.report.is_draining) {
+    for (const auto* const claim : at.gate.admit())
+      out_.send(claim->leader, {hub_verb::permit, at.report.id, claim->grant, claim->ticket});
+    at.lender.review(at.gate, peers_.size() + 1);
+  }
+  plan_usage_report(at);
 }
 
 void worker_pool::offer_all(node_number to) {
-  for (const auto& [id, one] : workers_) out_.send(to, offer_message(one.report));
+  for (const auto& [id, one] : workers_) {
+    if (!one.is_direct()) out_.send(to, offer_message(one.report));
+  }
 }
 
-void worker_pool::on_leader_lost(node_number leader) {
+void worker_pool::on_node_lost(node_number node) {
   for (auto& [id, one] : workers_) {
+    if (one.is_direct() && one.direct.home == node) leave_home(one, /*is_lost=*/false);
     for (auto next = one.tasks.begin(); next != one.tasks.end();) {
       auto& which = (next++)->second;
-      if (which.claim.leader == leader) release(one, which);
+      if (which.claim.leader == node) release(one, which);
     }
+    one.lender.on_node_lost(node, one.gate);
     admit(one);
   }
 }
@@ -346,6 +377,10 @@ void worker_pool::on_time() {
   while (next_due() <= out_.now) {
     const auto [time, id, grant] = *checks_.begin();
     auto& at = workers_.at(id);
+    if (grant == no_grant) {
+      report_usage(at);
+      continue;
+    }
     on_check(at, at.tasks.at(grant));
     admit(at);
   }
@@ -383,9 +418,16 @@ service_counters& worker_pool::counters_of(const worker& which) {
 
 std::vector<worker_report> worker_pool::reports(std::int64_t now) const {
   std::vector<worker_report> out;
-  for (const auto& [id, one] : workers_)
-    out.emplace_back(one.report).idle_for =
-        one.tasks.empty() ? std::max<std::int64_t>(0, now - one.report.active_at) : 0;
+  for (const auto& [id, one] : workers_) {
+    if (one.is_direct()) continue;
+    auto& added = out.emplace_back(one.report);
+    bool is_idle = one.tasks.empty();
+    for (const auto& [node, other] : one.lender.borrowers()) {
+      std::ranges::transform(added.open, other.last.open, added.open.begin(), std::plus{});
+      is_idle = is_idle && other.last.used.accounts.empty();
+    }
+    added.idle_for = is_idle ? std::max<std::int64_t>(0, now - one.report.active_at) : 0;
+  }
   return out;
 }
 
@@ -395,28 +437,36 @@ std::vector<code_warning> worker_pool::warnings() const {
   return out;
 }
 
+std::map<std::uint32_t, worker_pool::attempt_usage> worker_pool::attempts_of(const worker& which) {
+  std::map<std::uint32_t, attempt_usage> out;
+  for (const auto& [grant, open] : which.tasks) {
+    if (open.claim.terms.in != lane::steps || open.claim.is == credit_claim::phase::removed) continue;
+    auto& use = out[open.claim.terms.kind];
+    if (open.claim.is == credit_claim::phase::waiting) {
+      use.waits_since = std::min(use.waits_since, open.active_at);
+      continue;
+    }
+    ++use.attempts;
+    // A time limit returns its credit.
+    const bool will_end = std::min({open.timeout_at, open.silent_at, open.stuck_at}) != never_due;
+    use.active_at = std::max(use.active_at, will_end ? never_due : open.active_at);
+  }
+  for (const auto& [node, other] : which.lender.borrowers()) {
+    for (const auto& [kind, active_at] : other.last.attempts_active_at) {
+      const auto used = other.last.used.accounts.find(admission::account_of(kind, lane::steps));
+      if (used == other.last.used.accounts.end() || !out.contains(kind)) continue;
+      out[kind].attempts += used->second.tasks;
+      out[kind].active_at = std::max(out[kind].active_at, active_at);
+    }
+  }
+  return out;
+}
+
 std::vector<standstill_report> worker_pool::standstills(std::int64_t now) const {
-  struct usage {
-    std::size_t attempts = 0;
-    std::int64_t waits_since = never_due, active_at = 0;
-  };
   std::vector<standstill_report> out;
   for (const auto& [id, one] : workers_) {
-    std::map<std::uint32_t, usage> kinds;
-    for (const auto& [grant, open] : one.tasks) {
-      if (open.claim.terms.in != lane::steps || open.claim.is == credit_claim::phase::removed) continue;
-      auto& use = kinds[open.claim.terms.kind];
-      if (open.claim.is == credit_claim::phase::waiting) {
-        use.waits_since = std::min(use.waits_since, open.active_at);
-        continue;
-      }
-      ++use.attempts;
-      // A time limit returns its credit.
-      const bool will_end = std::min({open.timeout_at, open.silent_at, open.stuck_at}) != never_due;
-      use.active_at = std::max(use.active_at, will_end ? now : open.active_at);
-    }
     const auto& manifest = *one.report.info.manifest;
-    for (const auto& [kind, use] : kinds) {
+    for (const auto& [kind, use] : attempts_of(one)) {
       const auto since = std::max(use.waits_since, use.active_at);
       if (use.attempts == 0 || since > now - standstill_after) continue;
       out.push_back(

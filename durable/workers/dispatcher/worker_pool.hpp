@@ -1,5 +1,8 @@
 // The workers that are connected to this node, and the tasks that they run for the leaders of the whole cluster.
 //
+// A worker has one home, which offers it, owns its credit and lists it. Its direct connection to another node is in
+// that node's pool under the same id. It takes only the tasks of that node, within a loan (credit_loans.hpp).
+//
 // Threads   a plain value. Times are in milliseconds.
 #pragma once
 
@@ -7,8 +10,7 @@
 #include <unordered_map>
 
 #include "broker/telemetry/problems.hpp"
-#include "durable/workers/dispatcher/admission.hpp"
-#include "durable/workers/dispatcher/hub_effects.hpp"
+#include "durable/workers/dispatcher/credit_loans.hpp"
 
 namespace posthorn::workers {
 
@@ -43,6 +45,8 @@ public:
   static constexpr std::int64_t standstill_after = 120'000;
   // A worker with this many stuck tasks is disconnected.
   static constexpr std::size_t stuck_max = 1000;
+  // The home learns of the tasks within a loan after this time.
+  static constexpr std::int64_t usage_interval = 100;
 
   // `peers` are the other nodes that are up.
   worker_pool(hub_effects& out, const std::set<node_number>& peers) : out_{out}, peers_{peers} {}
@@ -52,10 +56,20 @@ public:
   void detach(worker_id id, bool is_to_blame);
   void lift_timeouts() { has_timeouts_ = false; }
 
-  // Takes a claim, start, value, abort or release.
+  // Returns false if the worker already has a connection to this node.
+  [[nodiscard]] bool attach_direct(node_number home, worker_info info,
+                                   std::shared_ptr<worker_connection> connection);
+  // Takes a claim of this node if it fits the loan of a direct connection. A permit then follows.
+  [[nodiscard]] bool claim_directly(const hub_message& claim);
+  [[nodiscard]] bool has_loan(worker_id id) const;
+  // These two take the news of another node's worker.
+  void on_home_offer(worker_id id);
+  void on_home_gone(worker_id id, bool is_lost);
+
+  // Takes a claim, start, value, abort, release, usage or loan.
   void on_message(node_number from, hub_message message);
   void offer_all(node_number to);
-  void on_leader_lost(node_number leader);
+  void on_node_lost(node_number node);
   void on_time();
   [[nodiscard]] std::int64_t next_due() const;
 
@@ -84,17 +98,37 @@ private:
 
     [[nodiscard]] std::int64_t next_due() const;
   };
+  struct direct_link {
+    node_number home{};
+    std::uint64_t session = 0;  // 0 while this node does not know the worker
+    std::uint64_t ticket = 0;   // of the last loan or recall
+    bool has_loan = false;
+    credit_usage reported{};
+    std::int64_t report_at = never_due;  // its entry in `checks_`, with `no_grant`
+  };
+  // The attempts of one kind. `active_at` is `never_due` if one of them has a time limit.
+  struct attempt_usage {
+    std::size_t attempts = 0;
+    std::int64_t waits_since = never_due, active_at = 0;
+  };
   struct worker {
     worker_report report;
     std::shared_ptr<worker_connection> connection;
     admission gate;
+    credit_lender lender;
+    direct_link direct{};
     std::unordered_map<grant_id, task> tasks{};
     std::size_t stuck = 0;
     std::int64_t stuck_since = 0;
     std::vector<code_warning> warnings{};
     std::size_t logged_warning_count = 0;
-  };
 
+    [[nodiscard]] bool is_direct() const noexcept { return report.info.joins != 0; }
+  };
+  static constexpr grant_id no_grant = 0;
+
+  worker& add(worker_id id, worker_info info, std::shared_ptr<worker_connection> connection);
+  void report_open_tasks(worker& at, bool is_lost);
   void on_claim(worker& at, node_number from, const hub_message& message);
   void on_start(worker& at, task& which, item content);
   void on_value(worker& at, task& which, item content);
@@ -117,11 +151,21 @@ private:
   void report(const worker& at, const task& which, hub_verb verb, item content = {});
   void broadcast(const hub_message& message);
   [[nodiscard]] service_counters& counters_of(const worker& which);
+  [[nodiscard]] static std::map<std::uint32_t, attempt_usage> attempts_of(const worker& which);
+
+  // worker_pool_direct.cpp
+  void join_home(worker& at);
+  void leave_home(worker& at, bool is_lost);
+  void on_loan(worker& at, const hub_message& message);
+  void on_usage(worker& at, node_number from, const hub_message& message);
+  void plan_usage_report(worker& at);
+  void report_usage(worker& at, bool has_left = false);
 
   hub_effects& out_;
   const std::set<node_number>& peers_;
   std::map<worker_id, worker> workers_;
   std::set<std::tuple<std::int64_t, worker_id, grant_id>> checks_;
+  std::uint64_t last_session_ = 0;
   bool has_timeouts_ = true;
 };
 

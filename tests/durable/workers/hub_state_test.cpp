@@ -85,10 +85,24 @@ struct hubs {
   std::string attach(worker_id id, std::size_t tasks, const std::string& release = "a",
                      std::int64_t started_at = 0) {
     const credit_limit limit{tasks, 100};
-    of(id).pool.attach(
-        id, {.manifest = manifest(release), .credit = {limit, limit, limit}, .started_at = started_at},
-        std::make_shared<observer>(log, id));
+    of(id).pool.attach(id,
+                       {.manifest = manifest(release),
+                        .credit = {limit, limit, limit},
+                        .started_at = started_at,
+                        .join_key = "key"},
+                       std::make_shared<observer>(log, id));
     return seen();
+  }
+  // Its items are noted with 100 times its node's number, plus the worker's id.
+  bool connect(worker_id id, std::uint64_t node, const std::string& key = "key") {
+    const auto joined = nodes[node].attach_direct({.manifest = manifest("a"), .join_key = key, .joins = id},
+                                                  std::make_shared<observer>(log, 100 * node + id));
+    seen();
+    return joined == id;
+  }
+  std::string send_directly(worker_id from, std::uint64_t node, std::string_view type, grant_id grant = 0) {
+    const item next{.head = {{"t", type}, {"grant", grant_text(grant)}}};
+    return nodes[node].pool.receive(from, {next}) ? seen() : "error";
   }
   std::string detach(worker_id id) {
     of(id).pool.detach(id, true);
@@ -390,6 +404,101 @@ TEST_CASE_METHOD(hubs, "a link that one side has lost interrupts and aborts its 
   nodes[0].on_peer_up({1});
   CHECK(seen() == "interrupted 1, 10:abort 1");
   CHECK(send(10, "result", 1, true) == "10:task 2");
+}
+
+TEST_CASE_METHOD(hubs, "a direct connection takes its node's tasks within a loan", "[hub]") {
+  attach(1, 6);
+  CHECK_FALSE(connect(1, 1, "other"));
+  CHECK_FALSE(connect(2, 1));
+  CHECK_FALSE(connect(1, 0));
+  REQUIRE(connect(1, 1));
+  CHECK_FALSE(connect(1, 1));
+  is_delayed = true;
+  CHECK(submit(11) == "101:task 11");
+  CHECK(send_directly(1, 1, "result", 11) == "item 11");
+  CHECK(submit(12) == "101:task 12");
+  CHECK(nodes[1].out.to_others.empty());
+  is_delayed = false;
+  CHECK(submit(13) == "1:task 13");
+  CHECK(submit(21) == "1:task 21");
+  CHECK(submit(14, {.in = lane::queries, .cost = 34}) == "1:task 14");
+  CHECK(submit(15, {.in = lane::steps, .isolated = isolation::suspect}) == "1:task 15");
+  CHECK(send_directly(1, 1, "credit") == "error");
+}
+
+TEST_CASE_METHOD(hubs, "a worker with direct connections is listed once, with all its tasks", "[hub]") {
+  attach(1, 6);
+  REQUIRE(connect(1, 1));
+  for (const grant_id grant : {1U, 11U, 12U}) submit(grant);
+  send_directly(1, 1, "end", 12);
+  advance(worker_pool::usage_interval);
+  CHECK(nodes[1].pool.reports().empty());
+  REQUIRE(nodes[0].pool.reports().size() == 1);
+  CHECK(nodes[0].pool.reports()[0].open[0] == 2);
+  CHECK(nodes[0].pool.reports()[0].ended == 1);
+  complete(1, 1);
+  CHECK(nodes[0].pool.reports(9000)[0].idle_for == 0);
+  CHECK(nodes[1].next_due() > nodes[1].out.now + worker_pool::usage_interval);
+}
+
+TEST_CASE_METHOD(hubs, "all connections share the credit, and a loan makes no task wait", "[hub]") {
+  attach(1, 3);
+  for (const auto node : {1U, 2U}) REQUIRE(connect(1, node));
+  CHECK(submit(11) == "101:task 11");
+  CHECK(submit(1) == "1:task 1");
+  CHECK(submit(2) == "1:task 2");
+  CHECK(submit(21) == "");
+  send_directly(1, 1, "end", 11);
+  CHECK(finish(11) == "1:task 21");
+  for (const grant_id grant : {1U, 2U, 21U}) complete(1, grant);
+  advance(credit_lender::pause);
+  CHECK(submit(22) == "1:task 22");
+  CHECK(submit(23) == "201:task 23");
+}
+
+TEST_CASE_METHOD(hubs, "a task that runs alone waits for the tasks of direct connections", "[hub]") {
+  attach(1, 9);
+  REQUIRE(connect(1, 1));
+  CHECK(submit(11) == "101:task 11");
+  CHECK(submit(21, {.isolated = isolation::alone}) == "");
+  CHECK(submit(12) == "");
+  CHECK(send_directly(1, 1, "end", 11) == "ended 11, 1:task 21");
+  advance(credit_lender::pause);
+  CHECK(submit(13) == "");
+}
+
+TEST_CASE_METHOD(hubs, "the end of a direct connection loses only its own tasks", "[hub]") {
+  attach(1, 3);
+  REQUIRE(connect(1, 1));
+  for (const grant_id grant : {1U, 11U}) submit(grant);
+  nodes[1].pool.detach(1, true);
+  CHECK(seen() == "lost 11");
+  CHECK(submit(12) == "1:task 12");
+  for (auto& one : nodes) CHECK(one.out.counters["shop"].losses == 0);
+}
+
+TEST_CASE_METHOD(hubs, "a crash is counted once, and blames the tasks of all connections", "[hub]") {
+  attach(1, 3);
+  REQUIRE(connect(1, 1));
+  submit(11);
+  CHECK(detach(1) == "lost 11, 101:abort 11");
+  nodes[1].pool.detach(1, true);
+  CHECK(submit(12) == "");
+  CHECK(nodes[0].out.counters["shop"].losses == 1);
+  CHECK(nodes[1].out.counters["shop"].losses == 0);
+}
+
+TEST_CASE_METHOD(hubs, "a direct connection outlives a lost link to the worker's home", "[hub]") {
+  attach(1, 6);
+  REQUIRE(connect(1, 1));
+  submit(11);
+  nodes[1].on_peer_down({0});
+  CHECK(seen() == "interrupted 11, 101:abort 11");
+  nodes[1].on_peer_up({0});
+  seen();
+  CHECK(submit(12) == "101:task 12");
+  // The aborted task still uses the rest of the loan.
+  CHECK(submit(13) == "1:task 13");
 }
 
 void take_random_step(hubs& all, std::uint64_t& seed, std::array<worker_id, 3>& workers, grant_id& last) {
