@@ -38,7 +38,7 @@ export class Connection {
       generateMask: /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname) ? mask => mask.fill(0) : undefined,
     });
     this.#timer = setTimeout(() => this.#fail('the node did not answer the login'), welcomeTimeout);
-    this.#silence = new Silence(hello.manifest !== undefined, {
+    this.#silence = new Silence((hello.manifest ?? hello.joins) !== undefined, {
       heartbeat: () => {
         if (this.#socket.bufferedAmount === 0) this.#writer.flush();
       },

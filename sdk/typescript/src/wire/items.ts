@@ -14,6 +14,8 @@ export interface Item {
 export interface Welcome extends Item {
   node: string;
   worker?: string;
+  /** With it, the worker may open direct connections to the other nodes. */
+  joinKey?: string;
   /** It is equal for two logins exactly if the node deduplicates their calls together. */
   account?: string;
   features?: string[];

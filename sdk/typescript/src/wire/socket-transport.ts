@@ -13,7 +13,9 @@ import { TokenRenewal } from './token-renewal.js';
 import type { Receiver, Transport } from './transport.js';
 
 const retryMin = 25;
-const retryMax = 2000;
+const mainRetries = { growth: 1.5, max: 2000 };
+/** Nothing waits for a direct connection, and its URL may never accept one. */
+const directRetries = { growth: 4, max: 30_000 };
 
 /** Keeps a WebSocket to one of the nodes, and moves to the next when it ends. */
 export class SocketTransport implements Transport {
@@ -24,12 +26,14 @@ export class SocketTransport implements Transport {
   /** The failures since the last `welcome`, so that each is logged once. */
   readonly #failures = new Map<URL, string>();
   #connection: Connection | undefined;
+  #url: URL | undefined;
   #connectTimer: NodeJS.Timeout | undefined;
 
   /** @param hasLoggedIn says that another connection has shown these options to be right. */
   constructor(
     options: ConnectionOptions,
     private hasLoggedIn = false,
+    private readonly retries = mainRetries,
   ) {
     const { url, spread, user, password, token, tls, name, connectTimeout, log, ...others } = options;
     checkNoOthers(others, 'a connection');
@@ -65,6 +69,12 @@ export class SocketTransport implements Transport {
     return this.#connection?.isWithinSilenceLimit() ?? false;
   }
 
+  toOtherNodes(): Transport[] {
+    const others = new Set(this.#urls.map(url => url.href).filter(href => href !== this.#url?.href));
+    const options = { ...this.#options, connectTimeout: undefined, log() {} };
+    return [...others].map(url => new SocketTransport({ ...options, url: [url] }, true, directRetries));
+  }
+
   async close(): Promise<void> {
     clearTimeout(this.#connectTimer);
     this.#closing.abort();
@@ -85,7 +95,8 @@ export class SocketTransport implements Transport {
       if (this.#failures.get(url) !== error.message)
         this.#log(`no connection to ${url.origin}: ${error.message}; trying again`);
       this.#failures.set(url, error.message);
-      delay = performance.now() - startedAt > retryMax ? retryMin : Math.min(delay * 1.5, retryMax);
+      const { growth, max } = this.retries;
+      delay = performance.now() - startedAt > max ? retryMin : Math.min(delay * growth, max);
       await sleep(delay * (0.5 + Math.random() / 2), undefined, { signal }).catch(() => {});
     }
   }
@@ -115,6 +126,7 @@ export class SocketTransport implements Transport {
   #onWelcome(url: URL): void {
     clearTimeout(this.#connectTimer);
     this.hasLoggedIn = true;
+    this.#url = url;
     if (this.#failures.size > 0) this.#log(`connected to ${url.origin}`);
     this.#failures.clear();
   }

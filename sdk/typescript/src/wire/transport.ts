@@ -9,6 +9,8 @@ export interface Transport {
   send(item: Item): void;
   /** Returns false if either side may have been silent for too long. An item or `lost` then follows. */
   isWithinSilenceLimit?(): boolean;
+  /** Returns a new transport for each URL but the current one. They log nothing, and try again less often. */
+  toOtherNodes?(): Transport[];
   /** Sends what is queued, and disconnects. The receiver is not called again. */
   close(): Promise<void>;
 }

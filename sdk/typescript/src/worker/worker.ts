@@ -50,7 +50,18 @@ const serving = channel('posthorn:serving');
 const creditTasks = 1024;
 const creditBytes = 32 << 20;
 
-/** Runs the tasks that a transport delivers. */
+/** A transport, and the open tasks of its current connection. */
+interface Link {
+  readonly transport: Transport;
+  readonly tasks: Map<unknown, Task>;
+  /** It exists while there is a connection. */
+  host?: TaskHost;
+}
+
+/**
+ * Runs the tasks that a transport delivers. In a cluster, it also has direct connections to the other nodes.
+ * Those end with the main connection, whose node keeps the tasks of all within the worker's limits.
+ */
 export class Worker {
   readonly service: Service;
   readonly cache: ExecutionCache;
@@ -65,20 +76,22 @@ export class Worker {
   readonly #hangPolicy: HangPolicy;
   readonly #lostAttempts: LostAttempts;
   readonly #callSlots = new CallSlots();
-  readonly #tasks = new Map<unknown, Task>();
+  readonly #main: Link;
+  #direct: Link[] = [];
   readonly #watchers = new Set<() => void>();
   readonly #closed = new Pending();
   #starting: Pending | undefined;
   /** While it exists, tasks wait for it. */
   #gate: Pending | undefined;
   #closing: Promise<void> | undefined;
-  /** It exists while there is a connection. */
-  #host: TaskHost | undefined;
+  /** Resolves when the direct connections of all earlier main connections have ended. */
+  #directClosed: Promise<unknown> | undefined;
+  #hasDrained = false;
 
   constructor(
     service: string,
     kinds: readonly Kind[],
-    private readonly transport: Transport,
+    transport: Transport,
     options: WorkerOptions = {},
     private readonly environment = realEnvironment,
   ) {
@@ -86,6 +99,7 @@ export class Worker {
     this.cache = new ExecutionCache(options.cache);
     checkStrictOption(options.strict);
     this.#options = options;
+    this.#main = { transport, tasks: new Map() };
     this.#warnings = new Warnings(options.log ?? logToStderr);
     this.#hooks = Hooks.of(options, options.log ?? logToStderr);
     this.#isolate = environment.captureContext();
@@ -99,7 +113,7 @@ export class Worker {
   start(): Promise<void> {
     const starting = new Pending();
     this.#starting = starting;
-    this.transport.open(
+    this.#main.transport.open(
       {
         t: 'hello',
         features,
@@ -107,7 +121,7 @@ export class Worker {
         b: [JSON.stringify(this.service.manifest)],
         credit: creditOf(this.#options.concurrency),
       },
-      { receive: item => this.#receive(item), lost: (error, isFinal) => this.#lost(error, isFinal) },
+      { receive: item => this.#receive(this.#main, item), lost: (error, isFinal) => this.#lost(error, isFinal) },
     );
     return starting.promise;
   }
@@ -129,7 +143,7 @@ export class Worker {
 
   /** The number of tasks that have not ended, and do not wait for the answer to a read. */
   get busy(): number {
-    return [...this.#tasks.values()].filter(task => !task.waitsForNode).length;
+    return this.#links.flatMap(link => [...link.tasks.values()]).filter(task => !task.waitsForNode).length;
   }
 
   /** Resolves when no task is busy. */
@@ -143,26 +157,63 @@ export class Worker {
     return this.#closing;
   }
 
+  get #links(): Link[] {
+    return [this.#main, ...this.#direct];
+  }
+
   async #drain(timeout: number): Promise<void> {
-    this.#host?.send({ t: 'drain' });
-    const timer = setTimeout(() => this.#abandonTasks('the worker is stopping'), timeout);
-    await this.#until(() => this.#tasks.size === 0);
+    for (const link of this.#links) link.host?.send({ t: 'drain' });
+    const timer = setTimeout(() => this.#abandonAll('the worker is stopping'), timeout);
+    await this.#until(() => this.#links.every(link => link.tasks.size === 0));
     clearTimeout(timer);
-    this.#abandonTasks('the worker is stopping');
-    await this.transport.close();
+    this.#hasDrained = true;
+    this.#abandonAll('the worker is stopping');
+    // The other nodes take no results once the main connection has ended.
+    if (this.#directClosed) await this.#directClosed;
+    await this.#main.transport.close();
     this.#closed.resolve();
   }
 
-  #receive(item: Item): void {
-    if (item.t === 'task') this.#onTask(item as TaskItem);
-    else if (item.t === 'value') this.#tasks.get(item.grant)?.onValue(item);
+  #receive(link: Link, item: Item): void {
+    if (item.t === 'task') this.#onTask(link, item as TaskItem);
+    else if (item.t === 'value') link.tasks.get(item.grant)?.onValue(item);
     else if (item.t === 'abort' && item.run) this.cache.dropAfter(item.run as string, item.grant);
-    else if (item.t === 'abort') this.#tasks.get(item.grant)?.abort('the node has aborted the task');
-    else if (item.t === 'welcome') this.#onWelcome(item as Welcome);
+    else if (item.t === 'abort') link.tasks.get(item.grant)?.abort('the node has aborted the task');
+    else if (item.t !== 'welcome' || this.#hasDrained) return;
+    else if (link === this.#main) this.#onWelcome(item as Welcome);
+    else this.#onDirectWelcome(link, item as Welcome);
   }
 
-  #onWelcome({ bodyMax, debug }: Welcome): void {
+  #onWelcome({ bodyMax, debug, worker, joinKey }: Welcome): void {
     this.#hangPolicy.isWatched = !debug;
+    this.#warnings.onConnection(this.#openHost(this.#main, bodyMax).send);
+    if (joinKey !== undefined && !this.#closing) this.#connectDirectly({ worker, key: joinKey });
+    serving.publish({ service: this.service.name, release: this.service.release });
+    this.#starting?.resolve();
+    this.#starting = undefined;
+  }
+
+  #connectDirectly(joins: object): void {
+    this.#direct = (this.#main.transport.toOtherNodes?.() ?? []).map(transport => ({ transport, tasks: new Map() }));
+    for (const link of this.#direct) {
+      link.transport.open(
+        { t: 'hello', features, joins },
+        {
+          receive: item => this.#receive(link, item),
+          lost: error => this.#abandon(link, `the connection was lost: ${error.message}`),
+        },
+      );
+    }
+  }
+
+  #onDirectWelcome(link: Link, { bodyMax, worker }: Welcome): void {
+    // A node of 0.5.0 takes this connection for that of a client.
+    if (worker === undefined) return void link.transport.close();
+    const host = this.#openHost(link, bodyMax);
+    if (this.#closing) host.send({ t: 'drain' });
+  }
+
+  #openHost(link: Link, bodyMax: number): TaskHost {
     // A grant counts only on its own connection, so a task that outlives it sends nothing.
     const host: TaskHost = {
       bodyMax,
@@ -174,27 +225,24 @@ export class Worker {
       isolate: this.#isolate,
       warn: (kind, text, problem) => this.#warnings.add(kind, text, problem),
       send: item => {
-        if (this.#host === host) this.transport.send(item);
+        if (link.host === host) link.transport.send(item);
       },
-      mayStartFunction: () => this.transport.isWithinSilenceLimit?.() ?? true,
+      mayStartFunction: () => link.transport.isWithinSilenceLimit?.() ?? true,
       keepResult: (task, result) => this.#lostAttempts.keep(task, result),
       paused: task => {
-        if (this.#host === host && task.hasEnded) this.#tasks.delete(task.item.grant);
+        if (link.host === host && task.hasEnded) link.tasks.delete(task.item.grant);
         else if (task.hasEnded) this.#lostAttempts.onEnd(task.item.grant);
         for (const check of this.#watchers) check();
       },
     };
-    this.#host = host;
-    this.#warnings.onConnection(host.send);
-    serving.publish({ service: this.service.name, release: this.service.release });
-    this.#starting?.resolve();
-    this.#starting = undefined;
+    link.host = host;
+    return host;
   }
 
-  #onTask(item: TaskItem): void {
-    if (!this.#host) return;
-    const task = new Task(item, this.#host);
-    this.#tasks.set(item.grant, task);
+  #onTask(link: Link, item: TaskItem): void {
+    if (!link.host) return;
+    const task = new Task(item, link.host);
+    link.tasks.set(item.grant, task);
     const ended = this.#gate ? this.#gate.promise.then(() => this.#run(task)) : this.#run(task);
     ended.then(
       () => task.end(),
@@ -226,15 +274,27 @@ export class Worker {
   }
 
   #lost(error: PosthornError, isFinal: boolean): void {
-    this.#abandonTasks(`the connection was lost: ${error.message}`);
+    this.#abandonAll(`the connection was lost: ${error.message}`);
     if (isFinal && !this.#closing) (this.#starting ?? this.#closed).reject(error);
   }
 
-  #abandonTasks(reason: string): void {
-    this.#host = undefined;
-    this.#lostAttempts.onConnectionLost(this.#tasks.values());
-    for (const task of this.#tasks.values()) task.abort(reason);
-    this.#tasks.clear();
+  #abandonAll(reason: string): void {
+    for (const link of this.#direct) {
+      // The end of this connection then counts against no message.
+      link.host?.send({ t: 'drain' });
+      this.#abandon(link, reason);
+      this.#directClosed = Promise.all([this.#directClosed, link.transport.close()]).then(() => {});
+    }
+    this.#direct = [];
+    this.#abandon(this.#main, reason);
+  }
+
+  #abandon(link: Link, reason: string): void {
+    if (!link.host) return;
+    link.host = undefined;
+    this.#lostAttempts.onConnectionLost(link.tasks.values());
+    for (const task of link.tasks.values()) task.abort(reason);
+    link.tasks.clear();
     for (const check of this.#watchers) check();
   }
 

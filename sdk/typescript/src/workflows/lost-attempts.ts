@@ -26,7 +26,7 @@ export class LostAttempts {
   /** The results of earlier connections by their grants, the oldest first. */
   readonly #lost = new Map<unknown, Kept>();
   #lostSize = 0;
-  /** The last two pages of results on this connection. The node does not acknowledge them, so each may still be lost. */
+  /** The last two pages of results on the open connections. The node does not acknowledge them, so each may still be lost. */
   #lastPage: Kept[] = [];
   #page: Kept[] = [];
   #pageSize = 0;
