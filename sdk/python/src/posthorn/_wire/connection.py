@@ -43,7 +43,7 @@ class Connection(asyncio.Protocol):
         self._loop = asyncio.get_running_loop()
         self._uri = parse_uri(url.origin + url.resource)
         self._hello = hello
-        self._is_worker = "manifest" in hello
+        self._is_worker = "manifest" in hello or "joins" in hello
         self._receive = receive
         self._socket = _WebSocket(self._uri, subprotocols=["posthorn.v1"], max_size=_MESSAGE_SIZE_MAX, logger=_SILENT)
         self._stream: asyncio.Transport | None = None

@@ -18,7 +18,10 @@ from .tokens import TokenRenewal
 from .transport import Receiver
 
 _RETRY_SECONDS_MIN = 0.025
-_RETRY_SECONDS_MAX = 2.0
+# These are the growth of the delay between two attempts, and its limit in seconds.
+_MAIN_RETRIES = (1.5, 2.0)
+# Nothing waits for a direct connection, and its URL may never accept one.
+_DIRECT_RETRIES = (4.0, 30.0)
 # The node has no code for this refusal, so its text tells it from that of a service or a permission.
 _REFUSED_LOGIN = "the login was refused"
 
@@ -40,6 +43,7 @@ class SocketTransport:
         self._task: asyncio.Task[None] | None = None
         self._has_logged_in = False
         self._is_closed = False
+        self._is_direct = False
 
     def open(self, hello: Item, receiver: Receiver) -> None:
         default_name = os.environ.get("POSTHORN_PROCESS") or f"{socket.gethostname()}:{os.getpid()}"
@@ -49,6 +53,18 @@ class SocketTransport:
     def send(self, item: Item) -> None:
         if self._connection is not None:
             self._connection.send(item)
+
+    def to_other_nodes(self) -> list["SocketTransport"]:
+        """Returns a new transport for each URL but the current one. They log nothing, and try again less often."""
+        current = self._urls[self._attempt % len(self._urls)]
+        others = []
+        for url in dict.fromkeys(self._urls):
+            if url != current:
+                other = SocketTransport({**self._options, "connect_timeout": None})
+                other._urls = [url]
+                other._is_direct = other._has_logged_in = True
+                others.append(other)
+        return others
 
     async def close(self) -> None:
         self._is_closed = True
@@ -70,6 +86,7 @@ class SocketTransport:
 
     async def _stay_connected(self, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
         delay = _RETRY_SECONDS_MIN
+        growth, delay_max = _DIRECT_RETRIES if self._is_direct else _MAIN_RETRIES
         while True:
             url, started_at = self._urls[self._attempt % len(self._urls)], time.monotonic()
             error = await self._connect(url, hello, receiver, deadline)
@@ -77,11 +94,11 @@ class SocketTransport:
                 return error
             self._attempt += 1
             receiver.lost(error, False)
-            if self._failures.get(url) != str(error):
+            if self._failures.get(url) != str(error) and not self._is_direct:
                 logger.warning("no connection to %s: %s; trying again", url.origin, error)
             self._failures[url] = str(error)
-            has_lasted = time.monotonic() - started_at > _RETRY_SECONDS_MAX
-            delay = _RETRY_SECONDS_MIN if has_lasted else min(delay * 1.5, _RETRY_SECONDS_MAX)
+            has_lasted = time.monotonic() - started_at > delay_max
+            delay = _RETRY_SECONDS_MIN if has_lasted else min(delay * growth, delay_max)
             await asyncio.sleep(delay * (1 + REAL_ENVIRONMENT.random()) / 2)
 
     async def _connect(self, url: Url, hello: Item, receiver: Receiver, deadline: asyncio.Timeout) -> PosthornError:
@@ -91,7 +108,7 @@ class SocketTransport:
         def receive(item: Item) -> None:
             if item["t"] == "welcome" and not deadline.expired():
                 deadline.reschedule(None)
-                if self._failures:
+                if self._failures and not self._is_direct:
                     logger.info("connected to %s", url.origin)
                 self._failures.clear()
                 self._has_logged_in = True

@@ -1,4 +1,8 @@
-"""Runs the tasks that a transport delivers."""
+"""Runs the tasks that a transport delivers.
+
+In a cluster, the worker also has direct connections to the other nodes. Those end with the main connection, whose node
+keeps the tasks of all within the worker's limits.
+"""
 
 import asyncio
 import decimal
@@ -12,6 +16,7 @@ from .._hooks import workflow_hooks
 from .._kind import Kind
 from .._source_lines import describe_error
 from .._wire.items import FEATURES, Item
+from .._wire.socket_transport import SocketTransport
 from .._wire.transport import Transport
 from ..errors import ClosedError, PosthornError
 from .forgotten_work import watch_forgotten_work
@@ -46,10 +51,13 @@ class Dispatcher:
         self.transport = transport
         self.environment = environment
         self.hang_policy = HangPolicy(self.settings.exit_on_hang)
-        # The node does not acknowledge results. Those of this connection are apart, so that they evict no lost ones.
+        # The node does not acknowledge results. Those of open connections are apart, so they evict no lost ones.
         self.sent_results = KeptResults()
         self.lost_results = KeptResults()
         self._session: _Session | None = None
+        self._direct: list[_DirectLink] = []
+        self._direct_closes: set[asyncio.Task[None]] = set()
+        self._has_drained = False
         self._shared: dict[object, Any] = {}
         # The event loop refers to its tasks only weakly.
         self._running: dict[Task, asyncio.Task[None]] = {}
@@ -106,19 +114,47 @@ class Dispatcher:
 
     def abandon(self, reason: str) -> None:
         """Aborts all tasks. They send nothing any more."""
+        direct, self._direct = self._direct, []
+        for link in direct:
+            if link.session is not None:
+                # The end of this connection then counts against no message.
+                link.session.send({"t": "drain"})
+            self.close_direct(link, reason)
         session, self._session = self._session, None
+        self.end_session(session, reason)
+
+    def close_direct(self, link: "_DirectLink", reason: str) -> None:
+        link.is_closed = True
+        link.end_session(reason)
+        closing = asyncio.create_task(link.transport.close())
+        self._direct_closes.add(closing)
+        closing.add_done_callback(self._direct_closes.discard)
+
+    def new_session(self, transport: Transport, welcome: Item) -> "_Session":
+        assert self._threads is not None
+        session = _Session(self, transport, self._threads, welcome["bodyMax"])
+        if self._closing is not None and transport is not self.transport:
+            session.send({"t": "drain"})
+        return session
+
+    def end_session(self, session: "_Session | None", reason: str) -> None:
         if session is not None:
-            self._lost_tasks.update(one for one in self._running if not one.is_aborted)
+            self._lost_tasks.update(one for one in self._running if one.host is session and not one.is_aborted)
             session.abandon(reason)
             self.sent_results.move_to(self.lost_results)
+            self._follow_shortest_silence()
 
     def receive(self, item: Item) -> None:
-        name, session = item["t"], self._session
-        if name == "welcome":
+        if item["t"] == "welcome" and not self._has_drained:
             self._on_welcome(item)
-        elif session is None:
-            return
-        elif name == "task":
+        elif self._session is not None:
+            self.on_item(self._session, item)
+
+    def on_item(self, session: "_Session", item: Item) -> None:
+        name = item["t"]
+        if name == "task":
+            if "silenceMax" in item:
+                self._follow_shortest_silence()
             self._begin(session.add(item))
         elif name == "value" and item["grant"] in session.tasks:
             session.tasks[item["grant"]].on_value(item)
@@ -134,14 +170,25 @@ class Dispatcher:
             self.begin_closing()
 
     def _on_welcome(self, welcome: Item) -> None:
-        assert self._threads is not None
-        self._session = _Session(self, self._threads, welcome["bodyMax"])
+        self._session = self.new_session(self.transport, welcome)
+        if "joinKey" in welcome and self._closing is None and isinstance(self.transport, SocketTransport):
+            joins = {"worker": welcome["worker"], "key": welcome["joinKey"]}
+            self._direct = [_DirectLink(self, one) for one in self.transport.to_other_nodes()]
+            for link in self._direct:
+                link.transport.open({"t": "hello", "features": FEATURES, "joins": joins}, link)
         for (kind, text), problem in self._warnings.items():
             self._send_warning(kind, text, problem)
         self.hang_policy.silence = self._session.silence
         self.hang_policy.is_node_debugging = bool(welcome.get("debug"))
         logger.info("serving '%s', release %s", self.service.name, self.service.release)
         self._answered.set()
+
+    def _sessions(self) -> list["_Session"]:
+        return [one for one in (self._session, *(link.session for link in self._direct)) if one is not None]
+
+    def _follow_shortest_silence(self) -> None:
+        if sessions := self._sessions():
+            self.hang_policy.silence = min((one.silence for one in sessions), key=lambda silence: silence.limit)
 
     def _send_warning(self, kind: str, text: str, problem: Problem) -> None:
         if self._session is not None:
@@ -190,12 +237,17 @@ class Dispatcher:
 
     async def _drain(self) -> None:
         try:
-            if (session := self._session) is not None:
+            for session in self._sessions():
                 session.send({"t": "drain"})
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(self.settings.drain_seconds if self.environment.is_real_time else None):
-                        await session.idle()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self.settings.drain_seconds if self.environment.is_real_time else None):
+                    while busy := [one for one in self._sessions() if one.tasks]:
+                        await busy[0].idle()
+            self._has_drained = True
             self.abandon("the worker is stopping")
+            # The other nodes take no results once the main connection has ended.
+            if self._direct_closes:
+                await asyncio.wait(self._direct_closes)
             await self.transport.close()
         finally:
             self.close_shared()
@@ -205,19 +257,47 @@ class Dispatcher:
             self._answered.set()
 
 
+class _DirectLink:
+    """Receives the items of the direct connections to one URL."""
+
+    def __init__(self, worker: Dispatcher, transport: Transport) -> None:
+        self.transport = transport
+        self.session: _Session | None = None
+        self.is_closed = False
+        self._worker = worker
+
+    def receive(self, item: Item) -> None:
+        if self.session is not None:
+            self._worker.on_item(self.session, item)
+        elif item["t"] != "welcome" or self.is_closed:
+            return
+        elif "worker" in item:
+            self.session = self._worker.new_session(self.transport, item)
+        else:
+            self._worker.close_direct(self, "a node of 0.5.0 takes no direct connections")
+
+    def lost(self, error: PosthornError, is_final: bool) -> None:
+        self.end_session(f"the connection was lost: {error}")
+
+    def end_session(self, reason: str) -> None:
+        session, self.session = self.session, None
+        self._worker.end_session(session, reason)
+
+
 class _Session:
     """The tasks of one connection. A grant counts only there, so a task that outlives it sends nothing."""
 
-    def __init__(self, worker: Dispatcher, threads: Threads, body_max: int) -> None:
+    def __init__(self, worker: Dispatcher, transport: Transport, threads: Threads, body_max: int) -> None:
         self.body_max = body_max
         self.environment = worker.environment
         self.hang_policy = worker.hang_policy
         self.release = worker.service.release_hash
         self.settings = worker.settings
-        self.silence = worker.transport.silence
+        self.silence = transport.silence
         self.threads = threads
         self.tasks: dict[str, Task] = {}
         self._worker = worker
+        self._transport = transport
         self._is_open = True
         self._emptied = asyncio.Event()
 
@@ -230,7 +310,7 @@ class _Session:
 
     def send(self, item: Item) -> None:
         if self._is_open:
-            self._worker.transport.send(item)
+            self._transport.send(item)
 
     def warn(self, kind: str, text: str, problem: Problem) -> None:
         self.threads.post(self._worker.warn, kind, text, problem)
