@@ -97,7 +97,7 @@ def test_a_scripted_call_is_decoded_and_workflow_code_cannot_call_an_activity_di
     assert mail.manifest()["options"] == {"retryMin": 2000}
     run = scripted_run(lambda w: w.activity(mail, "anna") and mail("anna"), mail)
     result = run.start()
-    assert result["entries"][0].pop("digest")
+    assert result["entries"][0].pop("digest") and result["entries"][0].pop("release")
     assert result["entries"] == [
         {"e": "started", "step": 1, "kind": "call", "name": "mail", "type": "call", "body": {"to": "anna"}}
     ]

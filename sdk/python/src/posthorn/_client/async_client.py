@@ -1,5 +1,7 @@
 """The client for asyncio. The blocking client and the test node run the same code on other channels."""
 
+from __future__ import annotations
+
 import copy
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload

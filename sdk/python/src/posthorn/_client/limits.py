@@ -1,5 +1,7 @@
 """Limits of steps and activities, which hold for the whole cluster."""
 
+from __future__ import annotations
+
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta

@@ -1,5 +1,7 @@
 """Schedules start workflows and send messages at the times of cron expressions."""
 
+from __future__ import annotations
+
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
