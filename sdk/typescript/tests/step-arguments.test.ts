@@ -34,6 +34,16 @@ test('each attempt and each undo gets its own copy of the arguments from the sta
   assert.deepEqual(seen, ['mail ann', 'mail ann', 'undo ann SENT', 'recall ann 7']);
 });
 
+test('the methods of `w` work without `w`, and can be replaced', async t => {
+  const flow = workflow('flow', async w => {
+    const { step, sleep } = w;
+    w.sleep = () => sleep('1m');
+    await w.sleep('1d');
+    return step('double', [2], number => number * 2);
+  });
+  assert.equal(await (await virtualNode(t, [flow])).call(flow, '1').start(undefined, { timeout: '5m' }), 4);
+});
+
 test('the history has only the digest of the arguments, and they may be `undefined`', async () => {
   const run = new RecordedRun();
   const flow = workflow('flow', w => w.step('a', ['secret', undefined, null], (...all) => all.map(one => typeof one)));

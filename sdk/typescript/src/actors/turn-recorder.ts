@@ -1,4 +1,5 @@
 import { checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { bindMethods } from '../bound-methods.js';
 import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, milliseconds, timeLimit } from '../duration.js';
 import { type ErrorDetail, encodeReason } from '../error-details.js';
@@ -234,6 +235,8 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     if (!this.isOpen) throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
   }
 }
+
+bindMethods(TurnRecorder, ['read', 'record', 'finish', 'has', 'replyOf']);
 
 function snapshotOf(state: object): string | undefined {
   try {

@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import { checkFunction, checkInteger, checkNoOthers, checkString } from '../arguments.js';
+import { bindMethods } from '../bound-methods.js';
 import { checkNoDelay, type DelayOptions, delayOf } from '../delay.js';
 import { type Duration, dateOf, type Instant, milliseconds, timeLimit } from '../duration.js';
 import { addressOf, stub } from '../handles.js';
@@ -277,6 +278,8 @@ export class StepRecorder implements WorkflowContext {
     }
   }
 }
+
+bindMethods(StepRecorder);
 
 /** A computed time until a date may be in the past. */
 function timeToWait(duration: Duration): number {
