@@ -247,6 +247,15 @@ export const wrongWorkflows: Record<string, [RegExp, Code]> = {
   ],
   'tested call': [tested, async w => ((w.call(io.stock, 'lamp') as any).has() ? 1 : 2)], // tested call
   Math: [random, async w => w.sleep(Math.random() * 1000)], // Math
+  logarithm: [random, async w => w.sleep(-Math.log(Math.random()))], // logarithm
+  'logged and used': [
+    random,
+    async w => {
+      const id = randomUUID(); // logged and used
+      w.log(id);
+      return id;
+    },
+  ],
   imported: [random, async w => w.child(io.flow, randomUUID(), 1)], // imported
   namespace: [random, async () => nodeCrypto.randomBytes(8).toString('hex')], // namespace
   global: [random, async () => globalThis.crypto.randomUUID()], // global
@@ -402,6 +411,11 @@ export const rightWorkflows: Record<string, Code> = {
     await retried(w, 'c', () => [1].map(() => crypto.randomUUID()));
     w.onFailure('d', make);
     return [w.run('e', make), w.run('f', Math.random), w.random(), w.uuid(), Date.now()];
+  },
+  'randomness for a log': async w => {
+    const trace = randomUUID().slice(0, 8);
+    w.log(`began ${trace}`);
+    io.logger.info({ trace, sample: Math.random() }, 'began');
   },
   'randomness for a metric': async w => {
     if (!w.isReplaying && Math.random() < 0.01) io.count('orders');

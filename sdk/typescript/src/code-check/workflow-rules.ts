@@ -2,7 +2,7 @@
 
 import * as crypto from 'node:crypto';
 import type { AnyNode } from 'acorn';
-import type { FunctionSource } from './function-source.js';
+import { type FunctionSource, isFunction, keyOf } from './function-source.js';
 import { Data, type Slot, type Value } from './values.js';
 import { type Call, type Place, Walker } from './walker.js';
 
@@ -17,6 +17,7 @@ type Fact = {
 
 const waits = /^(sleep|sleepUntil|signal|update|condition|any)$/;
 const effects = /^(step|call|activity|child)$/;
+const logs = /^(log|trace|debug|info|warn|error)$/;
 const messages = /^(send|publish|write)$/;
 const emptyValues = /^(undefined|void 0|null|false|!1|''|"")$/;
 
@@ -110,7 +111,8 @@ export class WorkflowRules extends Walker<Fact> {
     if (this.#accesses) return super.onCall(call);
     if (callee?.is === 'context' && callee.member) return this.#onMember(callee.member, call);
     if (this.isDirect && callee?.is === 'outer' && /^(random|getRandom)/.test(callee.member ?? 'random')) {
-      if (!this.#mayBeLogging && randomFunctions().includes(this.real(callee)))
+      const isForLog = this.#mayBeLogging || isLogged(node, this.here(node).source);
+      if (!isForLog && randomFunctions().includes(this.real(callee)))
         this.refuse(
           this.here(node),
           'its own code makes a random value, which differs in a replay. Use `w.random()`, `w.uuid()` or `w.run`',
@@ -212,6 +214,20 @@ function randomFunctions(): unknown[] {
   ];
 }
 
+/** Returns true if the value only goes to calls such as `console.log(…)`, perhaps through a variable. */
+function isLogged(node: AnyNode, source: FunctionSource, followsVariable = true): boolean {
+  const parent = source.parentOf(node);
+  if (!parent || isFunction(parent) || /Statement$|^AssignmentExpression$/.test(parent.type)) return false;
+  if (parent.type === 'VariableDeclarator') {
+    const uses = followsVariable ? source.bindingOf(parent.id)?.uses : undefined;
+    return uses?.every(use => isLogged(use, source, false)) ?? false;
+  }
+  const callee = parent.type === 'CallExpression' && parent.callee !== node ? parent.callee : undefined;
+  const isLog = callee?.type === 'MemberExpression' && logs.test(keyOf(callee) ?? '');
+  // The result of `Math.log` is used.
+  return (isLog && fateOf(parent, source) === 'dropped') || isLogged(parent, source, followsVariable);
+}
+
 /** Returns what the code does with the value of an expression. A minifier changes the form, but not this. */
 function fateOf(node: AnyNode, source: FunctionSource, followsVariable = true): 'dropped' | 'tested' | 'used' {
   const parent = source.parentOf(node)!;
@@ -222,7 +238,7 @@ function fateOf(node: AnyNode, source: FunctionSource, followsVariable = true): 
     case 'ForStatement':
       return 'dropped';
     case 'UnaryExpression':
-      return parent.operator === '!' ? 'tested' : 'dropped';
+      return parent.operator === '!' ? 'tested' : parent.operator === 'void' ? 'dropped' : 'used';
     case 'SequenceExpression':
       return parent.expressions.at(-1) === node ? passedOn() : 'dropped';
     case 'LogicalExpression':
