@@ -263,6 +263,19 @@ def test_correct_code_neither_stops_nor_warns(scripted_run: Any, caplog: pytest.
     assert (result["verdict"], caplog.messages) == ("done", [])
 
 
+@pytest.mark.parametrize("outcome", [{}, FAILED])
+def test_the_run_waits_for_a_step_from_before_a_caught_failure(scripted_run: Any, outcome: Any) -> None:
+    async def code(w: WorkflowContext) -> None:
+        w.step(receipt)
+        with suppress(posthorn.StepError):
+            await w.step(receipt)
+
+    run = scripted_run(code)
+    run.start()
+    assert run.end(2, since=1000, **FAILED)["verdict"] == "waiting"
+    assert run.end(1, since=1000, **outcome)["verdict"] == "done"
+
+
 def test_the_second_failure_in_a_gather_is_not_a_mistake(scripted_run: Any) -> None:
     run = scripted_run(gathered_tasks)
     run.start()

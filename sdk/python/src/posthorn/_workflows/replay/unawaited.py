@@ -53,6 +53,7 @@ class Unawaited:
         """The number of the first step since the last event."""
         self._losing_tasks: dict[WorkflowTask, str] = {}
         self._raised: deque[_Raised] | None = None
+        self._last_excused_step = 0
         self._is_trying_out = False
         self._failed: list[asyncio.Future[Any]] = []
 
@@ -77,7 +78,8 @@ class Unawaited:
 
     def on_late_event(self, event: Entry) -> None:
         """Takes an event that has come after the end of the code."""
-        if (step := self.pending.pop(event.step, None)) and event.end != "done":
+        step = self.pending.pop(event.step, None)
+        if step and event.end != "done" and event.step > self._last_excused_step:
             self._refuse_failure(step.start.label, step.line)
 
     def on_ignored(self, start: Entry) -> None:
@@ -165,11 +167,11 @@ class Unawaited:
             self._wait_for_steps(last_step)
 
     def _wait_for_steps(self, last_excused: int) -> None:
-        cursor = self.execution.cursor
+        cursor, self._last_excused_step = self.execution.cursor, last_excused
         # A task that was cancelled before its first line has not passed that on to its step yet.
         cancelled = [task.step for task in self.execution.loop.tasks if task.cancelling()]
         for number, step in self.steps.items():
-            if number > last_excused and number in cursor.open and step not in cancelled:
+            if number in cursor.open and step not in cancelled:
                 self.pending[number] = step
         # No code would read the messages that arrive meanwhile.
         for number, wait in [*cursor.open.items()] if self.pending else ():
