@@ -1,5 +1,6 @@
 import { DetailedError, handled, reject } from './errors.js';
 import { fromExactJson } from './json-text.js';
+import { hasPromiseHooks, promiseHooks } from './promise-hooks.js';
 import { copyDefaults, hasNestedDefault } from './schema-defaults.js';
 import { withoutTrailer } from './type-trailer.js';
 
@@ -27,6 +28,9 @@ interface Issue {
 
 const listedIssuesMax = 10;
 const asynchronous = new WeakSet<Schema>();
+/** How many more validations of each schema are watched. All are, once it has returned a promise. */
+const watchCounts = new WeakMap<Schema, number>();
+const watchCountMax = hasPromiseHooks() ? 1000 : 0;
 const sharing = new WeakMap<Schema, boolean>();
 
 /**
@@ -55,13 +59,12 @@ export function validateNow(schema: Schema | undefined, value: unknown, what: st
 /** Returns the schema's output. There is none if the value is invalid, or if the schema throws or is asynchronous. */
 export function trySchema(schema: Schema, value: unknown): { readonly value: unknown } | undefined {
   try {
-    const result = schema['~standard'].validate(value);
-    if (!(result instanceof Promise)) return result.issues ? undefined : result;
-    handled(result);
+    const result = apply(schema, value);
+    return result instanceof Promise || result.issues ? undefined : result;
   } catch {
     // The receiver reports this when it validates the message.
+    return undefined;
   }
-  return undefined;
 }
 
 /** Returns the required fields that the object lacks. There are none if the schema has any other objection. */
@@ -84,12 +87,21 @@ export function jsonSchemaOf(schema: Schema | undefined, side: 'input' | 'output
 
 /** A transform that throws makes the value invalid. An asynchronous one may have failed for another reason. */
 function apply(schema: Schema, value: unknown): Validation<unknown> | Promise<Validation<unknown>> {
+  // Zod first tries a synchronous parse, and drops the promise of a transform. Its rejection would end the process.
+  const count = watchCounts.get(schema) ?? watchCountMax;
+  const made: Promise<unknown>[] = [];
+  const stopHook = count > 0 ? promiseHooks.onInit(promise => made.push(promise)) : undefined;
   try {
+    if (count > 0) watchCounts.set(schema, count - 1);
     const result = schema['~standard'].validate(value);
+    if (result instanceof Promise && watchCountMax > 0) watchCounts.set(schema, Number.POSITIVE_INFINITY);
     return result instanceof Promise ? checkZodException(schema, value, handled(result)) : result;
   } catch (cause) {
     if (cause instanceof DetailedError) throw cause;
     return { issues: [{ message: `its schema threw ${cause}` }], cause };
+  } finally {
+    stopHook?.();
+    made.forEach(handled);
   }
 }
 

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ActorMap, actor, map, type Turn } from 'posthorn';
+import { toJson } from '#internal/json.js';
 import { type Plain, ScriptedWorker } from './scripted-node.js';
 
-type Line = { count: number; text?: string; tags?: string[] };
+type Line = { count: number; text?: string; tags?: string[]; at?: Date; key?: Uint8Array };
 type Edit = (lines: ActorMap<Line>, turn: Turn<Plain>) => Promise<unknown>;
 
 // Another language has written this value, with other white space.
@@ -106,9 +107,14 @@ test('a change after `forget`, or to a value that cannot be stored, fails the tu
 
 test('a long scan stores the changes to its early values, and refuses later ones', async () => {
   const text = 'x'.repeat(50_000);
+  const typed = { at: new Date(0), key: Uint8Array.of(1) };
   const page = ({ after = '1000', count }: Plain) => {
     const keys = Array.from({ length: count }, (_, at) => Number(after) + at + 1).filter(key => key <= 1350);
-    return { keys: keys.map(String), b: keys.map(count => JSON.stringify({ count, text })), more: keys.at(-1)! < 1350 };
+    return {
+      keys: keys.map(String),
+      b: keys.map(count => toJson({ count, text, ...typed }, 'it')),
+      more: keys.at(-1)! < 1350,
+    };
   };
   const scan = (afterwards: (kept: Line[]) => unknown) =>
     writesOf(async lines => {
@@ -120,5 +126,6 @@ test('a long scan stores the changes to its early values, and refuses later ones
       afterwards(kept);
     }, page);
   assert.equal(await scan(kept => kept.at(-1)!.count++), '1001=0 1350=1351');
-  assert.match(await scan(kept => kept[1]!.count++), /read only/);
+  for (const change of [(one: Line) => one.count++, (one: Line) => one.at!.setTime(1), (one: Line) => one.key!.fill(2)])
+    assert.match(await scan(kept => change(kept[1]!)), /read only/);
 });

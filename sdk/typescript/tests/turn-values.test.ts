@@ -192,6 +192,9 @@ test('a transform that throws makes a message invalid, and an asynchronous one f
   assert.match(reason, /invalid message: its schema threw SyntaxError/);
   const validate = () => Promise.reject(new Error('the database is down'));
   assert.equal((await verdictOf({ '~standard': { version: 1, validate } })).verdict, 'failed');
+  // An unhandled rejection would fail this test.
+  assert.equal((await verdictOf(z.string().transform(async text => BigInt(text)))).verdict, 'failed');
+  await new Promise(setImmediate);
 });
 
 test('a transform that throws does not stop a run', async t => {
@@ -267,6 +270,8 @@ test('an export, an import and an edit keep the types', async t => {
   assert.deepEqual(state, { ...typed(), taken: 1n, added: new Date(1) });
   await node.actors.put(kind, '2', { state: { id: 3n } }, { ifTag: tag });
   assert.deepEqual([await node.state(kind, '2'), await node.call(kind, '2').file()], [{ id: 3n }, typed()]);
+  await node.actors.put(kind, '2', { state: { id: '4' } }, { ifTag: (await node.actors.get(kind, '2')).tag });
+  assert.deepEqual(await node.state(kind, '2'), { id: '4' });
 });
 
 test('a cleared field stays cleared through deploys and rollbacks, and a new field gets its default', async t => {
@@ -411,13 +416,63 @@ test('a handler that returns before its reads have ended is refused', async () =
   await assertRefused(kind, /before a read/, line('reads'), () => ({ body: 1 }));
 });
 
-test('a handler that returns no promise, but has begun async work, is refused', async () => {
-  const prices = [() => 5, async () => 5, () => new Promise<number>(done => setImmediate(done, 5))];
-  for (const price of prices) {
-    const addAll = (state: Plain) => ['a', 'b'].forEach(async sku => (state[sku] = await price()));
-    const kind = actor('a', { state: {}, on: { go: turn => addAll(turn.state) } }); // adds
-    await assertRefused(kind, /before its async work has ended/, line('adds'));
+const prices = [() => 5, async () => 5, () => new Promise<number>(done => setImmediate(done, 5))];
+
+test('a turn fails if an async function of `forEach` is still running', async () => {
+  const sum = (price: () => number | Promise<number>) => {
+    let total = 0;
+    ['a', 'b'].forEach(async () => (total += await price())); // sums
+    return total;
+  };
+  const handlers = [
+    ...prices.map(price => (turn: Turn<Plain>) => (turn.state.total = sum(price))),
+    async (turn: Turn<Plain>) => {
+      await prices[2]!();
+      turn.state.total = sum(prices[2]!);
+    },
+  ];
+  for (const go of handlers)
+    await assertRefused(actor('a', { state: {}, on: { go } }), /`forEach` does not wait/, line('sums'));
+});
+
+test('a turn fails if work that its handler has not awaited changes it', async () => {
+  type Own = Turn<Plain, { lines: MapOf<Plain> }>;
+  const changes: ((turn: Own, line: Plain) => unknown)[] = [
+    ({ state }) => state.added.push(1),
+    (_, line) => line.count++,
+    turn => turn.send('a/2', 'go', {}),
+  ];
+  for (const change of changes) {
+    const begin = (turn: Own) => {
+      const line = { count: 0 };
+      turn.state.added = [];
+      turn.maps.lines.set('k', line);
+      void (async () => [await prices[2]!(), await prices[2]!(), change(turn, line)])();
+    };
+    const handlers = [(turn: Own) => begin(turn), async (turn: Own) => begin(await Promise.resolve(turn))]; // begins
+    for (const go of handlers) {
+      const kind = actor('a', { state: {}, maps: { lines: map<Plain>() }, on: { go } });
+      await assertRefused(kind, /before its async work has changed the turn/, line('begins'));
+    }
   }
+});
+
+test('work that leaves the turn alone may outlive it', async () => {
+  const notify = async () => void (await prices[2]!());
+  const count = (turn: Turn<Plain>) => void [turn.state.kept++, notify()];
+  for (const handler of [count, async (turn: Turn<Plain>) => count(turn)])
+    assert.deepEqual((await serving(handler).task(go()))[0]!.state, { kept: 1 });
+});
+
+test('a change that comes too late to fail its turn is logged', async () => {
+  const price = new Pending<number>();
+  const add = ({ state }: Turn<Plain>) => void price.promise.then(cents => (state.total = cents));
+  const logged = new Pending<string>();
+  const node = new ScriptedWorker(actor('a', { timeout: 40, state: {}, on: { go: add } }), { log: logged.resolve });
+  assert.equal((await node.task(go()))[0]!.verdict, 'done');
+  price.resolve(5);
+  assert.match(await logged.promise, /a change is lost/);
+  assert.equal((await node.task(go()))[0]!.verdict, 'failed');
 });
 
 test('a handler may return a promise, or create one that nothing waits for', async () => {

@@ -116,6 +116,24 @@ const mistakes: [mark: string, reason: RegExp, ...Case][] = [
     2,
   ],
   [
+    'after a promise',
+    /ends before function 'refund' has ended/,
+    async w => {
+      await new Promise(resolve => void [w.sleep(9), w.sleep(1).then(resolve)]);
+      ['secret'].forEach(async () => void (await w.step('refund', nothing))); // after a promise
+    },
+    2,
+  ],
+  [
+    'after a race',
+    /ends before function 'refund' has ended/,
+    async w => {
+      await Promise.race([(async () => void (await w.sleep(9)))(), w.sleep(1)]);
+      ['secret'].forEach(async () => void (await w.step('refund', nothing))); // after a race
+    },
+    2,
+  ],
+  [
     'wrapped',
     /ends before function 'refund' has ended/,
     async w => {
@@ -316,6 +334,10 @@ const correct: Record<string, Case> = {
     },
     3,
     4,
+  ],
+  'races with `forEach`': [
+    w => new Promise(resolve => ['a', 'b'].forEach(async name => resolve(await w.step(name, nothing)))),
+    1,
   ],
   'leaves the loser of a race of its own': [
     async w => {

@@ -10,6 +10,7 @@ import { lineOfCaller } from '../source-lines.js';
 import type { ActorDefinition, ActorOptions } from './actor-types.js';
 import { DeclaredFields } from './declared-fields.js';
 import { indexOfList } from './lists.js';
+import { Allowance } from './open-work.js';
 import { type Loss, StateFormat } from './state-format.js';
 
 type Code = (...args: unknown[]) => unknown;
@@ -28,7 +29,7 @@ export interface Handler {
   /** The object that contains the handler, and is its `this`. */
   readonly owner: object;
   readonly schema: Schema | undefined;
-  readonly isAsync: boolean;
+  readonly allowance: Allowance;
   /** It is `async`, or has returned a promise before. */
   awaits: boolean;
 }
@@ -50,6 +51,8 @@ export class ActorKind {
   readonly definedAt = lineOfCaller();
   readonly [definedBy]: Arguments;
   readonly state: StateFormat;
+  /** The time limit of a turn. */
+  readonly timeout: number;
   readonly maps: string[];
   readonly outputs: DeclaredOutputs;
   readonly messages: Map<string, Handler>;
@@ -97,6 +100,7 @@ export class ActorKind {
     }
     this.#subscriptions = subscriptions ?? [];
     this.#options = actorOptions(name, options);
+    this.timeout = milliseconds(options.timeout) || Number.POSITIVE_INFINITY;
     this.#checkNames(schemas);
     definedKinds.set(name, type => (this.messages.get(type) ?? this.queries.get(type))?.schema);
   }
@@ -170,8 +174,7 @@ function handlersOf(owner: object = {}, schemas: Record<string, Schema>): Map<st
       if (type === 'then' || type === 'toJSON') throw new TypeError(`a handler cannot have the name '${type}'`);
       if (schema && !schema['~standard'])
         throw new TypeError(`the schema of '${type}' does not implement Standard Schema`);
-      const isAsync = types.isAsyncFunction(code);
-      return [type, { code, owner, schema, isAsync, awaits: isAsync }];
+      return [type, { code, owner, schema, allowance: new Allowance(), awaits: types.isAsyncFunction(code) }];
     }),
   );
 }

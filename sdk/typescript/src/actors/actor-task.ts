@@ -1,23 +1,20 @@
 import { toJson } from '../json.js';
 import { fromExactJson, isPlainJson } from '../json-text.js';
 import { runInScope } from '../scope.js';
-import { describeError } from '../source-lines.js';
+import { describeError, lineOfFunction, withLine } from '../source-lines.js';
 import { Bodies, type MessageFields, type TurnsItem, textAt } from '../wire/items.js';
 import { resultOfError } from '../worker/failures.js';
 import type { Task } from '../worker/task.js';
-import { hasPromiseHooks, promiseHooks } from '../workflows/promise-hooks.js';
 import type { ActorKind, Handler } from './actor-kind.js';
 import { ignoredMax } from './declared-fields.js';
 import { handlerOfAsk, inputOf } from './messages.js';
+import { OpenWork } from './open-work.js';
 import { TurnRecorder } from './turn-recorder.js';
 
-const seesPromises = hasPromiseHooks();
 const lossTexts = { dropped: 'a migration drops it', undefined: 'a migration makes it undefined' };
 
 const unawaitedRead =
   'the handler has returned before a read of a map or `turn.key()` has ended, so the code after it never runs: await it';
-const unawaitedWork =
-  'the handler has returned before its async work has ended: make it async and await that work, with `for … of` in place of `forEach`';
 
 /** Runs a task of the sort `turns`, `query` or `index`. */
 export class ActorTask {
@@ -45,6 +42,8 @@ export class ActorTask {
       const message = this.#messages[at]!;
       let handler: Handler | undefined;
       let turn: TurnRecorder | undefined;
+      let work: OpenWork | undefined;
+      let onLoss: ((text: string) => void) | undefined;
       try {
         const query = message.answers === undefined ? kind.queries.get(message.type) : undefined;
         handler = query ?? this.#handlerOf(message);
@@ -52,20 +51,37 @@ export class ActorTask {
         if (input instanceof Promise) input = await input;
         const { state, cleared } = kind.state.parse(this.#state, this.#version);
         turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at));
-        let result = this.#runHandler(message, handler, turn, input);
+        if (!query && handler.allowance.take(task.item.now)) work = new OpenWork(turn, handler.allowance);
+        let result = this.#runHandler(message, handler, turn, input, work);
         if (isThenable(result)) result = await result;
-        if (!task.isAborted) this.#succeed(turn, result, cleared);
+        if (task.waitsForNode) throw new TypeError(unawaitedRead);
+        if (work?.waits.size) await work.check(kind.timeout);
+        if (task.isAborted) return;
+        this.#succeed(turn, result, cleared);
+        if (work) onLoss = this.#logAt(handler);
       } catch (error) {
         if (!task.isAborted) this.#fail(at, error, handler, turn);
       } finally {
         if (turn) turn.isOpen = false;
+        void work?.end(onLoss);
       }
     }
   }
 
-  #runHandler({ type, answers }: MessageFields, handler: Handler, turn: TurnRecorder, input: unknown): unknown {
+  #logAt({ code }: Handler): (text: string) => void {
+    return text => this.task.log(withLine(text, lineOfFunction(code)));
+  }
+
+  #runHandler(
+    { type, answers }: MessageFields,
+    handler: Handler,
+    turn: TurnRecorder,
+    input: unknown,
+    work?: OpenWork,
+  ): unknown {
     const { hooks, isolate } = this.task.host;
-    const code = () => invoke(handler, turn, input);
+    const call = () => invoke(handler, turn, input);
+    const code = work ? () => work.run(call) : call;
     if (!hooks) return isolate(code);
     const { of, self, attempts, traceparent } = turn;
     const name = answers === undefined ? type : handlerOfAsk(answers);
@@ -89,7 +105,6 @@ export class ActorTask {
 
   #succeed(turn: TurnRecorder, result: unknown, cleared: readonly string[]): void {
     const { at, bodies } = turn;
-    if (this.task.waitsForNode) throw new TypeError(unawaitedRead);
     const reply = bodies.add(turn.replyOf(result), 'the result');
     const end = at === this.#messages.length - 1 || turn.has('unstash') || turn.has('forget');
     if (turn.of === 'query') {
@@ -160,20 +175,10 @@ export class ActorTask {
 
 function invoke(handler: Handler, turn: TurnRecorder, input: unknown): unknown {
   const { code, owner, awaits } = handler;
-  // A handler that returns no promise has awaited nothing. So each `await` or `then` in it goes on after the turn.
-  let leavesWork = false;
-  const onPromise = (_: unknown, parent: unknown) => (leavesWork ||= parent !== undefined);
-  const stop = !handler.isAsync && turn.of === 'turn' && seesPromises ? promiseHooks.onInit(onPromise) : undefined;
-  let result: unknown;
-  try {
-    result = runInScope(turn, awaits, () =>
-      turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
-    );
-  } finally {
-    stop?.();
-  }
+  const result = runInScope(turn, awaits, () =>
+    turn.of === 'query' ? code.call(owner, turn.state, input, turn) : code.call(owner, turn, input),
+  );
   handler.awaits ||= isThenable(result);
-  if (leavesWork && !isThenable(result)) throw new TypeError(unawaitedWork);
   return result;
 }
 

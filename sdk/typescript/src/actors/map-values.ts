@@ -1,8 +1,9 @@
 // The objects that a turn has read from its maps, or has passed to `set`. The turn stores later changes to them.
 
+import { createHash } from 'node:crypto';
 import { toJson } from '../json.js';
 import { fromExactJson } from '../json-text.js';
-import { isPlain, objectsIn } from '../plain-data.js';
+import { isDate, isPlain, objectsIn } from '../plain-data.js';
 
 export interface MapWriter {
   readonly name: string;
@@ -24,6 +25,17 @@ interface Entry {
 /** A turn may visit all entries of a large map, and must not keep them in memory. */
 const readSizeMax = 8 << 20;
 const entrySize = 100;
+const storedEarly =
+  'a value of a map is read only, because its turn has since read more than 8 MiB: change it earlier, or get it again';
+const refuseChange = () => {
+  throw new TypeError(storedEarly);
+};
+/** `Object.freeze` does not keep these methods from changing a date. */
+const dateSetters = Object.fromEntries(
+  Object.getOwnPropertyNames(Date.prototype)
+    .filter(name => name.startsWith('set'))
+    .map(name => [name, { value: refuseChange }]),
+);
 
 export function mapValueJson(value: unknown, map: string): string {
   return toJson(value, `the value for the map '${map}'`, { isStored: true });
@@ -36,8 +48,14 @@ export class MapValues {
   /** Walks through the entries from the oldest, and sees those that are added later. */
   readonly #oldest = this.#entries.values();
   #readSize = 0;
+  /** The hashes of the bytes in frozen values. Bytes cannot be frozen. */
+  #frozenBytes: Map<Uint8Array, string> | undefined;
 
   constructor(private readonly turn: { readonly state: object }) {}
+
+  get all(): object[] {
+    return Array.from(this.#entries.values(), ({ value }) => value);
+  }
 
   /** Returns the value of `json`. `isCurrent` is false if the turn has written the key since it began this read. */
   read(map: MapWriter, key: string, json: string | undefined, isCurrent: boolean): unknown {
@@ -79,11 +97,12 @@ export class MapValues {
       const json = changedJson(entry);
       if (json) entry.map.put(entry.key, json);
       this.#remove(entry);
-      for (const part of objectsIn(entry.value)) if (isPlain(part)) Object.freeze(part);
+      for (const part of objectsIn(entry.value)) this.#freeze(part);
     }
   }
 
   storeChanges(): void {
+    for (const [bytes, hash] of this.#frozenBytes ?? []) if (hashOf(bytes) !== hash) refuseChange();
     let inState: Set<object> | undefined;
     for (const entry of this.#entries.values()) {
       const json = changedJson(entry);
@@ -102,12 +121,22 @@ export class MapValues {
     }
   }
 
+  #freeze(part: object): void {
+    if (isPlain(part)) Object.freeze(part);
+    else if (isDate(part)) Object.defineProperties(part, dateSetters);
+    else if (part instanceof Uint8Array) this.#frozenBytes = (this.#frozenBytes ?? new Map()).set(part, hashOf(part));
+  }
+
   #remove(entry: Entry | undefined): void {
     if (!entry) return;
     this.#entries.delete(placeOf(entry.map, entry.key));
     if (this.#given.get(entry.value) === entry) this.#given.delete(entry.value);
     if (entry.source !== undefined) this.#readSize -= entry.source.length + entrySize;
   }
+}
+
+function hashOf(bytes: Uint8Array): string {
+  return createHash('sha256').update(bytes).digest('base64');
 }
 
 function placeOf(map: MapWriter, key: string): string {

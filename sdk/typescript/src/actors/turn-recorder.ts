@@ -33,6 +33,7 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   effects: Effect[] | undefined;
   isOpen = true;
   hasReadUser = false;
+  onLateUse: (() => void) | undefined;
   readonly #kind: ActorKind;
   readonly #task: Task<TurnsItem>;
   readonly #message: MessageFields;
@@ -206,6 +207,10 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
     if (hasEffect || snapshotOf(this.state) !== state) throw new TypeError(writeAfterForget);
   }
 
+  snapshot(): string | undefined {
+    return snapshotOf([this.state, this.#values?.all]);
+  }
+
   has(effect: string): boolean {
     return this.effects?.some(one => one.do === effect) ?? false;
   }
@@ -232,7 +237,9 @@ export class TurnRecorder implements Turn<object, unknown, string>, Scope {
   }
 
   #checkOpen(): void {
-    if (!this.isOpen) throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
+    if (this.isOpen) return;
+    this.onLateUse?.();
+    throw new Error(`the turn of '${this.self}' has ended: await all its work in the handler`);
   }
 }
 

@@ -110,9 +110,14 @@ export class Actors {
     // An undefined tag is a mistake, which must not make the edit unconditional.
     if ('ifTag' in options) checkString(ifTag!, "'ifTag'");
     const actor = addressOf(kind, id);
-    const text = lineJson({ ...stored, actor, ifTag });
     const edit = new ActorImport(this.requests, this.calls, { ...others, replace: true });
-    const { outcome, reason, tag } = (await edit.send([{ number: 1, text }]))[0]!;
+    const send = async (types?: null) =>
+      (await edit.send([{ number: 1, text: lineJson({ types, ...stored, actor, ifTag }) }]))[0]!;
+    // Without this field, an edit keeps the stored types. A node of version 0.5.0 refuses it, and keeps none.
+    let result = await send(ifTag === undefined ? undefined : null);
+    if (result.outcome === 'invalid' && /has the unknown field .types.$/.test(result.reason ?? ''))
+      result = await send();
+    const { outcome, reason, tag } = result;
     if (outcome === 'created' || outcome === 'replaced') return { tag: tag! };
     const code = outcome === 'conflict' || outcome === 'forbidden' ? outcome : 'invalid';
     throw new PosthornError(code, `'${actor}' was not changed: ${reason ?? outcome}`);

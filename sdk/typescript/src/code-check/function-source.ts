@@ -17,6 +17,7 @@ export interface Binding {
 }
 
 const sources = new WeakMap<object, FunctionSource>();
+const freePaths = new Map<string, string[][] | undefined>();
 const blockTypes = /^(BlockStatement|For\w*Statement|SwitchStatement|StaticBlock)$/;
 
 export function isFunction(node: AnyNode | undefined): node is FunctionNode {
@@ -189,6 +190,13 @@ function firstFunction(text: string): FunctionNode {
  * Returns `undefined` if the function cannot be parsed, or may reach other data through `this` or the like.
  */
 export function freePathsOf(code: object): string[][] | undefined {
+  // A loop makes many functions with one text.
+  const text = Function.prototype.toString.call(code);
+  if (!freePaths.has(text)) freePaths.set(text, findFreePaths(code));
+  return freePaths.get(text);
+}
+
+function findFreePaths(code: object): string[][] | undefined {
   const usesThis = (node: AnyNode): boolean =>
     /^(ThisExpression|Super)$/.test(node.type) || childrenOf(node).some(usesThis);
   try {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { checkString } from '../arguments.js';
 import type { Kind } from '../kind.js';
 import { type DefinedKind, ownKind } from '../own-kind.js';
-import { hasPromiseHooks } from '../workflows/promise-hooks.js';
+import { hasPromiseHooks } from '../promise-hooks.js';
 import { WorkflowKind } from '../workflows/workflow-kind.js';
 import { releaseOf } from './release.js';
 

@@ -4,11 +4,11 @@
 
 import type { Isolate } from '../async-context.js';
 import { Pending } from '../pending.js';
+import { promiseHooks } from '../promise-hooks.js';
 import { type Scope, setScope } from '../scope.js';
 import { Silence } from '../wire/silence.js';
 import type { TaskHost } from '../worker/task.js';
 import { type Clock, useClock } from './clock.js';
-import { promiseHooks } from './promise-hooks.js';
 import { type RaceWatcher, watchRaces } from './race-watch.js';
 import { hasReader, onChild, onSettled } from './readers.js';
 import { beginWatch, countHook, endWatch, type Hang, startWatchdog } from './watchdog.js';

@@ -1,12 +1,12 @@
 // Stops a run whose code can never go on, or has ended and left something behind. A second replay finds the line.
 
 import { Pending } from '../pending.js';
+import { isOfForEach, promiseHooks, traceOfPromise } from '../promise-hooks.js';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import type { Rejected } from './deliveries.js';
 import { Execution } from './execution.js';
 import { isEvent } from './history.js';
-import { promiseHooks } from './promise-hooks.js';
 import type { Oversight } from './unawaited.js';
 
 /** The line of a stall is searched in this many entries before the last event. */
@@ -28,14 +28,15 @@ export async function diagnose(execution: Execution): Promise<void> {
   const replay = await TracingReplay.of(execution);
   // Code that is not deterministic may not get as far in the replay.
   const source = replay.ending?.verdict === execution.ending.verdict ? replay : execution;
-  const found = oversightOf(source, replay.mayHaveLosers);
+  const mayHaveLosers = replay.mayHaveLosers || execution.races?.hasOpenPromises === true;
+  const found = oversightOf(source, mayHaveLosers && replay.ofForEach.size === 0);
   if (found) execution.refuse(found.text, found.trace && lineOfCaller(found.trace));
 }
 
 /** No hook shows which async function awaits a step. So any function that may be left behind excuses all such steps. */
 function oversightOf(execution: Execution, mayHaveLosers: boolean): Oversight | undefined {
-  const { unawaited, races, busyHandlerCount, open } = execution;
-  const isExcused = mayHaveLosers || busyHandlerCount > 0 || races?.hasOpenPromises || execution.isAfterEnd;
+  const { unawaited, busyHandlerCount, open } = execution;
+  const isExcused = mayHaveLosers || busyHandlerCount > 0 || execution.isAfterEnd;
   return unawaited.unread() ?? (isExcused ? undefined : unawaited.abandoned(open.values()));
 }
 
@@ -44,21 +45,29 @@ class TracingReplay extends Execution {
   override tracesSteps = true;
   /** A `Promise.all` has failed, or a promise that the code may use as a race has settled while a step was open. */
   mayHaveLosers = false;
+  /** The running async functions that `forEach` has called. No race can have them, unless the code has made its own. */
+  readonly ofForEach = new Set<Promise<unknown>>();
   readonly #ofAll = new WeakSet<Promise<unknown>>();
 
   static async of({ program, name, history, host }: Execution): Promise<TracingReplay> {
     const replay = new TracingReplay(program, name, [...history], host);
     const constructed = new WeakSet<Promise<unknown>>();
+    const init = (promise: Promise<unknown>, parent: unknown) => {
+      if (parent !== undefined || currentScope() !== replay) return;
+      const trace = withDeepStack(() => traceOfPromise(init));
+      const stack = String(trace.stack);
+      if (isOfForEach(trace)) replay.ofForEach.add(promise);
+      const [, maker] = /(new Promise|\.withResolvers|\.all) \(<anonymous>\)/.exec(stack) ?? [];
+      if (maker === '.all') replay.#ofAll.add(promise);
+      else if (maker && !stack.includes(`new ${Pending.name} (`)) constructed.add(promise);
+    };
     const stopHooks = promiseHooks.createHook({
-      init(promise, parent) {
-        if (parent !== undefined || currentScope() !== replay) return;
-        const stack = String(withDeepStack(() => new Error()).stack);
-        const [, maker] = /(new Promise|\.withResolvers|\.all) \(<anonymous>\)/.exec(stack) ?? [];
-        if (maker === '.all') replay.#ofAll.add(promise);
-        else if (maker && !stack.includes(`new ${Pending.name} (`)) constructed.add(promise);
-      },
+      init,
       settled(promise) {
-        if (constructed.has(promise) && replay.firstAwaited) replay.mayHaveLosers = true;
+        replay.ofForEach.delete(promise);
+        if (!constructed.has(promise) || !replay.firstAwaited) return;
+        replay.mayHaveLosers = true;
+        replay.ofForEach.clear();
       },
     });
     await replay.replay().finally(() => stopHooks());

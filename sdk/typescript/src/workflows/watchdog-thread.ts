@@ -78,7 +78,7 @@ export async function watch(load: NodeJS.Require): Promise<never> {
     function onPaused({ callFrames, hitBreakpoints }: Debugger.PausedEventDataType): void {
       const frames = callFrames.map(({ location }) => ({ url: urls.get(location.scriptId) ?? '', location }));
       // In a bundle, the SDK's own promise hooks have the URL of the user's code.
-      const hook = callFrames.findIndex(frame => /^on(Init|Settled)InDelivery$/.test(frame.functionName));
+      const hook = callFrames.findIndex(frame => /^on\w+In(Delivery|Turn)$/.test(frame.functionName));
       const users = frames.slice(hook + 1).filter(isUserFrame);
       const isSafe = users[0] && users[0] === frames[0] && (hitBreakpoints?.length || !runsHooks);
       if (isSafe || ++pauses > pausesMax) {
