@@ -19,7 +19,9 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import posthorn
+from posthorn._workflows.data.history import Entry
 from posthorn._workflows.data.plain_data import Arguments, digest_of_message, digest_of_value
+from posthorn._workflows.replay.digests import Digests
 from posthorn._workflows.tasks.replay_check import Replica
 from scripted_run import as_of_0_5, line_of, words
 
@@ -441,3 +443,34 @@ def test_only_some_steps_of_a_long_history_get_a_replay(scripted_run: Any, monke
     monkeypatch.setattr("posthorn._workflows.tasks.step_task.Replica", lambda *one: [next(replays), Replica(*one)][1])
     assert {run.one(do="step", step=step, previous=run.previous)["verdict"] for step in range(1, 201)} == {"done"}
     assert next(replays) == 5
+
+
+@pytest.mark.parametrize("wrap", [str, lambda text: {"text": text}], ids=["fixed", "not copied"])
+def test_thousands_of_changed_steps_do_not_look_like_a_swap(wrap: Any) -> None:
+    def start(digests: Digests, step: int, text: str) -> Entry:
+        arguments = Arguments.copied(
+            None, [], {}, {"mail": wrap(f"{text} {uuid.uuid5(uuid.UUID(int=0), str(step))}")}, ()
+        )
+        entry = Entry(kind="function", name="send", step=step, digest=arguments.digest)
+        entry.is_loose, entry.extra = arguments.is_loose, arguments.extra
+        entry.release = digests.release_for(entry)
+        return entry
+
+    before, after = Digests([], 1), Digests([], 2)
+    after.own_step = 0
+    for step in range(1, 4000):
+        assert after.compare(start(after, step, "Hello"), start(before, step, "Helo")) is None
+    assert "swapped places" in str(after.check_new(start(after, 7, "Helo")))
+
+
+def test_other_arguments_stop_an_open_function_that_also_has_data_that_is_not_copied(scripted_run: Any) -> None:
+    def release(cents: int, sku: str = "lamp", **options: Any) -> Any:
+        async def code(w: posthorn.WorkflowContext) -> None:
+            order = Order(sku)
+            await w.with_options(name="charge").step(lambda cents: charge(order, cents), cents)
+
+        return scripted_run(code, **options)
+
+    history = release(100).history_after()
+    assert "may still run" in release(200, release="2").start(history)["reason"]
+    assert release(100, "sofa", release="2").start(history)["verdict"] == "waiting"

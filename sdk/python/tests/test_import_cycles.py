@@ -1,4 +1,4 @@
-"""No modules of the package import each other, except for their types."""
+"""No modules of the package import each other, not even for their types."""
 
 from pathlib import Path
 
@@ -12,11 +12,7 @@ PACKAGE = Path(posthorn.__file__).parent
 
 def test_the_package_has_no_cycle():
     assert "posthorn._worker.dispatcher" in imports_of(PACKAGE)["posthorn._serve"]
-    assert cycles_of(PACKAGE) == []
-
-
-def test_the_modules_of_workflows_have_no_cycle_even_for_their_types():
-    assert [cycle for cycle in cycles_of(PACKAGE, with_types=True) if "._workflows" in str(cycle)] == []
+    assert cycles_of(PACKAGE, with_types=True) == []
 
 
 @pytest.mark.parametrize(

@@ -401,6 +401,18 @@ class Cart:
         self.lines["a"].count += 10
         self.lines["a"] = Stamped(5)
 
+    def change_late(self) -> None:
+        first = self.lines["0"]
+        self.lines["99"].count += 10
+        for key, line in self.lines.items():
+            line.count += 10 * (key in ("1", "99"))
+            assert len(self.lines._writes.held) < 500
+        first.count += 10
+
+    def change_the_state_after_the_assignment(self) -> None:
+        self.lines["a"] = self.current = Stamped(5)
+        self.current.count += 10
+
     def change_wrongly(self) -> None:
         self.lines["a"].note = "late"
 
@@ -420,6 +432,7 @@ class Cart:
         (Cart.change_under_two_keys, {"a": 10, "b": 10}),
         (Cart.change_and_delete, {"a": None}),
         (Cart.change_and_replace, {"a": 5}),
+        (Cart.change_the_state_after_the_assignment, {"a": 5}),
     ],
 )
 def test_a_change_to_the_value_of_a_map_is_stored(handler, changes, posthorn_node):
@@ -430,15 +443,59 @@ def test_a_change_to_the_value_of_a_map_is_stored(handler, changes, posthorn_nod
     assert node.query(Cart.counts, "1") == {key: count for key, count in expected.items() if count}
 
 
-def test_a_turn_fails_if_it_cannot_store_or_keep_the_values_of_its_maps(posthorn_node, monkeypatch):
+def test_a_turn_fails_if_it_cannot_store_a_changed_value_of_its_map(posthorn_node):
     node = posthorn_node([Cart])
-    node.call(Cart.fill, "1", 20)
+    node.call(Cart.fill, "1", 2)
     with pytest.raises(posthorn.RejectedError, match="'note' would be lost"):
         node.call(Cart.change_wrongly, "1")
+
+
+def test_a_scan_releases_the_values_that_the_handler_has_dropped_and_loses_no_change(posthorn_node, monkeypatch):
+    node = posthorn_node([Cart])
+    node.call(Cart.fill, "1", 1000)
     monkeypatch.setattr(maps, "_HELD_SIZE_MAX", 1000)
-    with pytest.raises(posthorn.RejectedError, match="read them in a query"):
-        node.call(Cart.change_one_of_many, "1")
-    assert node.query(Cart.counts, "1")["0"] == 2
+    node.call(Cart.change_late, "1")
+    unchanged = {"a": 1} | {str(number): number + 2 for number in range(1000)}
+    assert node.query(Cart.counts, "1") == unchanged | {"0": 12, "1": 13, "99": 121}
+
+
+@posthorn.actor("archive", attempts=1)
+class Archive:
+    skus: list[str] = []
+    orders = posthorn.Map[dict[str, list[str]]]()
+
+    def close(self, id: str, is_noted: bool = False) -> None:
+        self.skus.append("lamp")
+        self.orders[id] = order = {"skus": self.skus, "notes": []}
+        self.skus.clear()
+        order["notes"] += ["late"] * is_noted
+
+    def note_first(self) -> None:
+        notes = self.orders["a"]["notes"]
+        for id in "bcd":
+            self.orders.get(id)
+        notes.append("late")
+
+    @posthorn.query
+    def order(self, id: str) -> dict[str, list[str]]:
+        return self.orders[id]
+
+
+def test_a_map_keeps_an_earlier_version_of_a_part_of_the_state(posthorn_node):
+    node = posthorn_node([Archive])
+    node.call(Archive.close, "1", "a")
+    assert node.query(Archive.order, "1", "a") == {"skus": ["lamp"], "notes": []}
+    with pytest.raises(posthorn.RejectedError, match="shares an object with the state"):
+        node.call(Archive.close, "1", "b", True)
+
+
+def test_a_value_stays_while_the_handler_has_a_part_of_it(posthorn_node, monkeypatch):
+    node = posthorn_node([Archive])
+    for id in "abcd":
+        node.call(Archive.close, "1", id)
+    monkeypatch.setattr(maps, "_HELD_SIZE_MAX", 0)
+    node.call(Archive.note_first, "1")
+    assert node.query(Archive.order, "1", "a")["notes"] == ["late"]
 
 
 @pytest.mark.parametrize("what", ["field", "map", "value", "reminder"])

@@ -273,3 +273,22 @@ def test_a_run_keeps_the_decimal_context_with_which_it_began(scripted_run: Any) 
         assert half_up.start()["progress"] == "0.29"
         assert half_up.one(history=as_of_0_4(default.history))["progress"] == "0.28"
     assert default.one(history=as_of_0_4(half_up.history))["progress"] == "0.29"
+
+
+@pytest.mark.parametrize(
+    ("recorded", "given"),
+    [
+        ({"body": {}, "note": {"as": "taken"}}, {}),
+        ({"note": {"as": "taken"}}, None),
+        ({"body": {}, "note": {"as": "taken", "value": 5}}, 5),
+        ({"body": {}, "note": {"as": "taken", "value": 5, "keepsFields": True}}, 5),
+    ],
+)
+def test_a_run_of_0_5_keeps_what_it_got_for_a_missing_input(scripted_run, recorded, given):
+    async def code(w, count=5, /):
+        await w.sleep(1)
+        return [count]
+
+    run = scripted_run(code)
+    run.start([{"e": "begun", "at": 1000, **recorded}, *scripted_run(code).history_after()[1:]])
+    assert run.end(1)["body"] == [given]

@@ -247,6 +247,25 @@ def test_an_export_an_import_and_an_edit_keep_the_types(posthorn_node):
     assert repr([node.query(Diary.all, id) for id in "123"]) == repr([NOTED, NOTED, (*NOTED[:2], None)])
 
 
+def test_a_state_that_is_put_keeps_its_own_types(posthorn_node):
+    @posthorn.actor("offer")
+    class Offer:
+        price: Any = None
+        due: Any = None
+
+        def touch(self) -> None: ...
+
+    def put(make):
+        stored = node.actors.get(Offer, "1")
+        node.actors.put(Offer, "1", make(stored.state), version=0, if_tag=stored.tag)
+        return repr(node.state(Offer, "1"))
+
+    node = posthorn_node([Offer])
+    node.actors.put(Offer, "1", {"price": PRICE}, version=0)
+    assert put(lambda state: state | {"due": SECOND_TIME}) == repr(Offer(price=PRICE, due=SECOND_TIME))
+    assert put(lambda _: Offer(price="12")) == repr(Offer(price="12"))
+
+
 def test_the_start_of_a_run_keeps_the_types(posthorn_node):
     signal = posthorn.Signal("priced", Any)
 
@@ -265,3 +284,9 @@ def test_a_schedule_refuses_an_input_that_needs_a_trailer(posthorn_node):
     schedules = posthorn_node([Diary]).schedules
     with pytest.raises(posthorn.EncodeError, match="stored as plain JSON"):
         schedules.set("daily", cron="0 0 * * *", to="diary/1", input=posthorn.message(Diary.note, SUMMER, {}))
+
+
+def test_a_tuple_in_a_sequence_of_a_model_stays_a_tuple():
+    model = pytest.importorskip("pydantic", minversion="2").create_model("Order", skus=(Sequence[str], ...))
+    codec = codec_of(model)
+    assert codec.decode(codec.encode(model(skus=("lamp",)), "value"), "value").skus == ("lamp",)

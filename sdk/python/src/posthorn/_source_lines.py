@@ -45,16 +45,8 @@ def with_line(text: str, line: str | None) -> str:
     return f"{text}\n    at {line}" if line else text
 
 
-def line_of_caller() -> str | None:
-    """Returns `file:line` of the user's code that is running."""
-    for frame, line in traceback.walk_stack(inspect.currentframe()):
-        if is_user_file(frame.f_code.co_filename):
-            return f"{frame.f_code.co_filename}:{line}"
-    return None
-
-
 def line_in_task() -> str | None:
-    """Is like `line_of_caller`, but ignores the standard library, and the code that runs the event loop."""
+    """Returns `file:line` of the user's running code. It ignores the standard library, and what runs the event loop."""
     frame: FrameType | None = sys._getframe(1)
     while frame is not None and not (file := frame.f_code.co_filename).startswith(ASYNCIO_FOLDER):
         if is_user_file(file) and (not file.startswith(_STANDARD_PREFIXES) or _is_installed(file)):

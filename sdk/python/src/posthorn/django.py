@@ -1,11 +1,14 @@
 """Manages Django's database connections around handlers. It needs Django 4.2 or later.
 
-A worker adds this hook by itself if Django is set up when the worker is created.
+Example:
+    posthorn.serve("shop", [Stock, order], hooks=[close_connections])
 """
 
 import asyncio
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 from asgiref.sync import SyncToAsync, ThreadSensitiveContext
 from django.db import connections
@@ -49,3 +52,46 @@ def _own_thread_for_async_orm() -> Iterator[None]:
             # This follows a query that a cancelled handler has left running.
             thread.submit(connections.close_all)
             thread.shutdown(wait=False)
+
+
+class ReplaceBrokenConnections:
+    """The default hook. After an error of any connection, each thread tests its own before its next handler.
+
+    Django does that only between web requests, so each thread of a worker would fail an attempt after a restart.
+    """
+
+    def __init__(self) -> None:
+        self._last_error = object()
+        self._thread = threading.local()
+        self._of_async_orm: list[Any] = []
+
+    @contextmanager
+    def __call__(self, info: HookInfo) -> Iterator[None]:
+        if info.type == "workflow":
+            yield
+            return
+        is_async = asyncio._get_running_loop() is not None
+        if getattr(self._thread, "last_error", None) is not self._last_error:
+            self._thread.last_error = self._last_error
+            if is_async:
+                # The async ORM runs all queries in this thread, and in order.
+                SyncToAsync.single_thread_executor.submit(self._test_async_orm)
+            else:
+                _close_broken()
+        try:
+            yield
+        finally:
+            own = self._of_async_orm if is_async else connections.all(initialized_only=True)
+            if any(one.errors_occurred for one in own):
+                self._last_error = object()
+
+    def _test_async_orm(self) -> None:
+        _close_broken()
+        self._of_async_orm = connections.all()
+
+
+def _close_broken() -> None:
+    for one in connections.all(initialized_only=True):
+        if one.connection is not None and not one.in_atomic_block and not one.is_usable():
+            one.close()
+        one.errors_occurred = False

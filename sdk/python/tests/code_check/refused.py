@@ -298,6 +298,16 @@ async def flow_undoes_in_a_loop(w):
         receipt = await w.with_options(undo=lambda: refund()).step(use)
 
 
+async def flow_compensates_the_round_before(w, seats):
+    receipt = None
+    numbers = []
+    for seat in seats:
+        w.on_failure(lambda: use(receipt))  # ! 'receipt'
+        w.on_failure(lambda: use(numbers))  # ! 'numbers'
+        receipt = await w.step(use, seat)
+        numbers.append(receipt)
+
+
 async def flow_fills_later(w):
     def release():
         use(seats)  # ! 'seats'

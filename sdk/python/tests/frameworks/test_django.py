@@ -72,9 +72,48 @@ def locked_table(database):
         connection.close()
 
 
-@pytest.mark.parametrize("files", [{}, {COMMAND: COMMAND_WITH_HOOK}], ids=["by default", "with the hook"])
-def test_steps_survive_a_restart_of_the_database_and_leave_no_connection(fresh_node, database, tmp_path, files):
-    write_project(tmp_path, PROJECT | files)
+def test_by_default_connections_stay_open_until_one_breaks(fresh_node, database, tmp_path):
+    program = """
+        import asyncio, threading, django, posthorn
+        from asgiref.sync import sync_to_async
+        from django.db import connection
+        django.setup()
+        together = threading.Barrier(4)
+
+        def backend(waits=False):
+            if waits:
+                together.wait(60)
+            return connection.cursor().execute("select pg_backend_pid()").fetchone()[0]
+
+        async def async_backend():
+            return await sync_to_async(backend)()
+
+        @posthorn.workflow("flow")
+        async def flow(w, is_wide: bool):
+            twice = w.with_options(attempts=2)
+            steps = [w.step(backend, True) for _ in range(4)] if is_wide else [twice.step(backend)]
+            return sorted([*[await one for one in steps], await twice.step(async_backend)])
+
+        def use(client):
+            first, second = (client.start(flow, id, True).result(60) for id in "ab")
+            connection.cursor().execute("select pg_terminate_backend(unnest(%s::int[]), 60000)", [first])
+            print(first == second, len(client.start(flow, "c", False).result(60)))
+
+        async def main():
+            async with posthorn.Worker("shop", [flow], concurrent_steps=4):
+                with posthorn.Client() as client:
+                    await asyncio.to_thread(use, client)
+
+        asyncio.run(main())
+    """
+    write_project(tmp_path, PROJECT | {"program.py": program})
+    variables = {"DATABASE_PORT": str(database.port), "DJANGO_SETTINGS_MODULE": "settings"}
+    with running(tmp_path, "program.py", POSTHORN_URL=fresh_node.url, **variables) as process:
+        assert process.communicate(timeout=60)[0] == "True 2\n"
+
+
+def test_with_the_hook_steps_survive_a_restart_and_leave_no_connection(fresh_node, database, tmp_path):
+    write_project(tmp_path, PROJECT | {COMMAND: COMMAND_WITH_HOOK})
     with database.connect() as connection:
         connection.execute("truncate shop_invoice")
     variables = {"POSTHORN_URL": fresh_node.url, "DATABASE_PORT": str(database.port)}

@@ -10,13 +10,10 @@ from .._arguments import check_string
 from .._kind import Handler, Kind, name_of
 from .._output import Outputs
 from .._wire.items import Item
-from .._worker.task import Task
-from .actor_task import ActorTask
 from .answer import handler_of_ask
 from .lists import LIST_MARK, index_of_list
-from .maps import Map
 from .method import Method
-from .state_format import StateFormat, members_of
+from .state_format import MapBase, StateFormat, members_of
 
 # The decorators of methods set these attributes.
 ROLE = "__posthorn_role__"
@@ -41,11 +38,13 @@ class CheckedState(NamedTuple):
 
 
 class ActorKind(Kind):
+    """`RunnableActorKind` adds the tasks, which are built on this class."""
+
     def __init__(self, name: str, cls: Any, state: StateFormat, options: Item, *, is_remote: bool = False) -> None:
         super().__init__(name, cls.__module__, is_remote=is_remote)
         self.cls = cls
         self.state = state
-        self.maps: dict[str, Map[Any]] = {}
+        self.maps: dict[str, Any] = {}
         self.messages: dict[str, Method] = {}
         self.queries: dict[str, Method] = {}
         self.replies: dict[str, Method] = {}
@@ -56,7 +55,7 @@ class ActorKind(Kind):
         if "__posthorn_kind__" in vars(cls):
             raise TypeError(f"{cls.__name__} already defines a kind: decorate a subclass for '{name}'")
         for attribute, member in members_of(cls).items():
-            if isinstance(member, Map):
+            if isinstance(member, MapBase):
                 self.maps[attribute] = member
             elif _is_handler(attribute, member):
                 # Kinds may inherit the same function, but each must refer to its own kind.
@@ -80,18 +79,6 @@ class ActorKind(Kind):
             "options": self._options,
             **self.outputs.manifest(),
         }
-
-    async def run(self, task: Task) -> None:
-        await ActorTask(self, task).run()
-
-    def start_in_thread(self, task: Task) -> bool:
-        if task.item["do"] not in ("turns", "query"):
-            return False
-        for method in map(self.method_for, task.item["messages"]):
-            if method is None or method.awaits:
-                return False
-        task.host.threads.submit(task.lane, ActorTask(self, task).run_blocking)
-        return True
 
     def method_for(self, message: Item) -> Method | None:
         if "answers" in message:

@@ -7,7 +7,7 @@ import decimal
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._hooks import Hooked, HookInfo
 from .._reasons import reason_of
@@ -17,14 +17,26 @@ from .._wire.items import Bodies, Item, body_at
 from .._worker.failed_attempts import deliberate_error, failed_attempt
 from .._worker.task import Task
 from ..errors import Reject, TooLargeError
+from .actor_kind import ActorKind
 from .answer import handler_of_ask
 from .method import Method
 from .recorder import Recorder
 from .shared_parts import check_shared_parts
 from .turn import LATER
 
-if TYPE_CHECKING:
-    from .actor_kind import ActorKind
+
+class RunnableActorKind(ActorKind):
+    async def run(self, task: Task) -> None:
+        await ActorTask(self, task).run()
+
+    def start_in_thread(self, task: Task) -> bool:
+        if task.item["do"] not in ("turns", "query"):
+            return False
+        for method in map(self.method_for, task.item["messages"]):
+            if method is None or method.awaits:
+                return False
+        task.host.threads.submit(task.lane, ActorTask(self, task).run_blocking)
+        return True
 
 
 class ActorTask:

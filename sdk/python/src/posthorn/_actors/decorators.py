@@ -7,7 +7,8 @@ from typing import Any, TypeVar, Unpack, dataclass_transform, overload
 from .._arguments import check_string
 from .._duration import Duration
 from .._kind import KindOptions, manifest_options
-from .actor_kind import ROLE, SUBSCRIPTIONS, ActorKind
+from .actor_kind import ROLE, SUBSCRIPTIONS
+from .actor_task import RunnableActorKind
 from .lists import ListEntry
 from .state_format import Migration, StateFormat
 
@@ -74,7 +75,7 @@ def actor(
         raise TypeError(f"the option 'changes_tombstones' of the kind '{name}' needs the option 'changes'")
 
     def define(cls: type[T]) -> type[T]:
-        ActorKind(name, cls, StateFormat(cls, version, migrations or {}), checked)
+        RunnableActorKind(name, cls, StateFormat(cls, version, migrations or {}), checked)
         return cls
 
     return define
@@ -85,7 +86,7 @@ def remote_actor(name: str, /) -> Callable[[type[T]], type[T]]:
     check_string(name, 'the name in @posthorn.remote_actor("name")')
 
     def define(cls: type[T]) -> type[T]:
-        ActorKind(name, cls, StateFormat(cls, 0, {}), {}, is_remote=True)
+        RunnableActorKind(name, cls, StateFormat(cls, 0, {}), {}, is_remote=True)
         return cls
 
     return define

@@ -1,16 +1,18 @@
 """A map as one turn sees it: the node's entries, overlaid with the turn's own writes."""
 
-from collections.abc import AsyncIterator, Collection, Iterator
+import sys
+from collections.abc import AsyncIterator, Collection, Container, Iterator
 from functools import cached_property
 from typing import Any, Generic, TypeVar, cast, get_args, overload
 
 from .._arguments import check_integer, check_string
 from .._codec import Codec, codec_of
 from .._codec.hints import resolve_in
-from .._codec.parts import is_mutable
+from .._codec.parts import all_parts, is_equal, is_mutable, parts_of
 from .._wire.items import body_at
 from ..errors import EncodeError
 from .recorder import MapWrites, Recorder, current_recorder
+from .state_format import MapBase
 
 V = TypeVar("V")
 D = TypeVar("D")
@@ -18,12 +20,12 @@ D = TypeVar("D")
 _KEY_SIZE_MAX = 200
 _PAGE_SIZE = 100
 _READ_COUNT_MAX = 1000
-_HELD_SIZE_MAX = 64 << 20
+_HELD_SIZE_MAX = 8 << 20
 # An object takes memory even if its JSON is short.
 _HELD_OVERHEAD = 100
 
 
-class Map(Generic[V]):
+class Map(MapBase, Generic[V]):
     """A collection of an actor that is stored entry by entry, and so may be large.
 
     Keys are strings of 1 to 200 bytes, in sorted order. Writes are committed with the turn, and its own reads see them
@@ -142,27 +144,48 @@ class Map(Generic[V]):
     def _value_of(self, key: str, body: bytes) -> V:
         turn, writes = self._turn, self._writes
         if key in writes.held:
+            writes.read_again.add(key)
             return cast(V, writes.held[key][0])
-        value = self._codec.decode(body, self._what)
-        # Another task of the handler may have replaced the entry during the read.
-        is_current = writes.entries.get(key, None if writes.is_cleared else body) is body
-        if is_current and turn.of != "query" and is_mutable(value):
-            turn.held_size += len(body) + _HELD_OVERHEAD
-            if turn.held_size > _HELD_SIZE_MAX:
-                raise RuntimeError(
-                    "the turn has read more than 64 MiB of values from its maps, which it must keep to store their "
-                    "changes: read them in a query, or page by page in several turns"
-                )
-            writes.held[key] = value, body
+        # The entry may have been replaced or deleted since the read began.
+        current = writes.entries.get(key, None if writes.is_cleared else body)
+        value = self._codec.decode(current or body, self._what)
+        if current and turn.of != "query" and is_mutable(value):
+            if writes.held_size > _HELD_SIZE_MAX:
+                self._release_unused(turn, writes)
+            writes.held_size += len(current) + _HELD_OVERHEAD
+            writes.held[key] = value, current
         return value
 
-    def _store_changes(self, turn: Recorder, writes: MapWrites) -> None:
-        for key, (value, body) in writes.held.items():
+    def _release_unused(self, turn: Recorder, writes: MapWrites) -> None:
+        """Bounds the memory of a scan. The handler cannot change a value that it has no reference to."""
+        unused = [key for key, held in writes.held.items() if not _is_in_use(held)]
+        self._store_changes(turn, writes, unused)
+        for key in unused:
+            del writes.held[key]
+        writes.read_again.difference_update(unused)
+        # The more values stay, the later they are examined again.
+        writes.held_size = -sum(len(body) + _HELD_OVERHEAD for _, body in writes.held.values())
+
+    def _store_changes(self, turn: Recorder, writes: MapWrites, keys: list[str]) -> None:
+        in_state: set[int] | None = None
+        for key in keys:
+            value, body = writes.held[key]
             # Other code may have written the same value in another form.
-            if (form := self._form(value)) != body and form != self._form(self._codec.decode(body, self._what)):
-                body = writes.entries[key] = self._codec.encode(cast(V, value), self._what, turn.handler)
-                writes.held[key] = value, body
-                turn.record("put", body, map=self._name, key=key)
+            if (form := self._form(value)) == body or form == self._form(old := self._codec.decode(body, self._what)):
+                continue
+            if writes.is_only_assigned(key):
+                # A map may keep earlier versions of the state's objects, which must not change with them.
+                in_state = in_state or {id(part) for part in all_parts(turn.state) if is_mutable(part)}
+                if not in_state.isdisjoint(map(id, all_parts(value))):
+                    if _differs_outside(value, old, in_state):
+                        raise RuntimeError(
+                            f"a {self._what} shares an object with the state, and has changed since its assignment: "
+                            "assign a copy.deepcopy() of it, or assign it after the change"
+                        )
+                    continue
+            body = writes.entries[key] = self._codec.encode(cast(V, value), self._what, turn.handler)
+            writes.held[key] = value, body
+            turn.record("put", body, map=self._name, key=key)
 
     def _form(self, value: Any) -> object:
         """A value that cannot be stored fails the turn only if the turn has changed it."""
@@ -197,6 +220,23 @@ class Map(Generic[V]):
                 break
             after = value["keys"][-1]
         return entries
+
+
+def _is_in_use(held: tuple[object, bytes]) -> bool:
+    """Returns true if a mutable part of the value has a second reference. `[[]]` supplies a part that has only one."""
+    unused: list[object] = [[]]
+    parts = [*unused, *filter(is_mutable, all_parts(held[0]))]
+    counts = [*map(sys.getrefcount, parts)]
+    return max(counts) > counts[0]
+
+
+def _differs_outside(value: object, old: object, skipped: Container[int]) -> bool:
+    if id(value) in skipped:
+        return False
+    parts, olds = dict(parts_of(value)), dict(parts_of(old))
+    if not parts or isinstance(value, set | frozenset):
+        return not is_equal(value, old)
+    return parts.keys() != olds.keys() or any(_differs_outside(parts[key], olds[key], skipped) for key in parts)
 
 
 def _check_key(key: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from .._codec.parts import is_mutable
 from .._scope import running
@@ -14,10 +14,8 @@ from .._wire.items import Bodies, Item, without_none
 from .._worker.forgotten_work import ForgottenWork
 from .._worker.task import Task
 from ..errors import EncodeError
+from .actor_kind import ActorKind
 from .method import Method
-
-if TYPE_CHECKING:
-    from .actor_kind import ActorKind
 
 T = TypeVar("T")
 
@@ -33,15 +31,23 @@ class MapWrites:
 
     `held` has the mutable values that the handler has read or assigned, each with the body that the map has for it.
     `assigned` finds each assigned one by its `id`, with its last body and its keys.
+    `read_again` has the keys that the handler has read while they were held.
     """
 
     entries: dict[str, bytes | None] = field(default_factory=dict)
     held: dict[str, tuple[object, bytes]] = field(default_factory=dict)
     assigned: dict[int, tuple[object, bytes, set[str]]] = field(default_factory=dict)
+    read_again: set[str] = field(default_factory=set)
+    held_size: int = 0
     is_cleared: bool = False
+
+    def is_only_assigned(self, key: str) -> bool:
+        assigned = self.assigned.get(id(self.held[key][0]))
+        return assigned is not None and key in assigned[2] and key not in self.read_again
 
     def assign(self, key: str, value: object, body: bytes) -> None:
         self.entries[key] = body
+        self.read_again.discard(key)
         earlier, _ = self.held.pop(key, (None, b""))
         if not is_mutable(value):
             return
@@ -61,7 +67,6 @@ class Recorder:
     """It is the scope of a running handler."""
 
     # Few turns need these.
-    held_size = 0
     work: ForgottenWork | None = None
     has_read_user = False
     state: object = None
@@ -110,7 +115,7 @@ class Recorder:
 
     def store_changed_values(self) -> None:
         for name, writes in self.maps.items():
-            self.kind.maps[name]._store_changes(self, writes)
+            self.kind.maps[name]._store_changes(self, writes, [*writes.held])
 
     def forget(self) -> None:
         self.store_changed_values()

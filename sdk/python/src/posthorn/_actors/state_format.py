@@ -15,9 +15,12 @@ from .._codec.records import Field, Record
 from .._codec.trailer import tree_in, with_marks
 from .._source_lines import line_of_function, with_line
 from ..errors import EncodeError
-from .maps import Map
 
 Migration: TypeAlias = Callable[[dict[str, Any]], dict[str, Any]]
+
+
+class MapBase:
+    """Tells a `Map` from the fields of a state."""
 
 
 class Examined(NamedTuple):
@@ -128,7 +131,7 @@ def _check_fields(cls: type) -> None:
         raise TypeError(f"the actor {cls.__name__} cannot have slots")
     for field in dataclasses.fields(cls):
         name = f"{cls.__name__}.{field.name}"
-        if isinstance(field.default, Map):
+        if isinstance(field.default, MapBase):
             raise TypeError(f"{name} is a map, which has no hint: write {field.name} = posthorn.Map[TYPE]()")
         if inspect.isfunction(getattr(cls, field.name, None)):
             raise TypeError(f"{name} is both a field and a method")

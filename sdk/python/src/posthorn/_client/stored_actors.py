@@ -1,12 +1,15 @@
 """Reads, edits, exports, imports and migrates the stored states of actors."""
 
 from collections import deque
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Unpack
 
 from .._arguments import check_integer, check_string
+from .._codec import ANY
+from .._codec.trailer import own_tree, tree_of, with_marks
 from ..errors import (
     ConflictError,
     ExportError,
@@ -98,14 +101,24 @@ class AsyncActors:
         Args:
             version: The version that `state` has. An older one is migrated.
             if_tag: The tag from `get`. If the actor has another one by now, this raises `ConflictError`.
-            types: The types from `get`. Default: with `if_tag` the stored ones, and otherwise none.
+            types: The types from `get`, for the parts of a dictionary that are plain JSON. Default: with `if_tag` the
+                stored ones. All other parts, and an object of a class, keep their own types.
             reason: The audit log has it.
             allow_unknown_fields: Accepts fields that the kind's code would not read.
         """
         name = address_of(kind, id)
         condition = {} if if_tag is None else {"ifTag": check_string(if_tag, "'if_tag'")}
         line = {"actor": name, "version": check_integer(version, "the version", 0), "state": state, **condition}
-        if types is not None:
+        data, is_edit = ANY.to_json(state, "state"), isinstance(state, Mapping)
+        if (own := tree_of(data)) or not is_edit:
+            # Without this field, the node would keep the stored types. A node of version 0.5 refuses it.
+            if types is None and if_tag is not None:
+                with suppress(NotFoundError, InvalidError):
+                    types = (await self.get(kind, id)).types
+            if own or types is not None:
+                tree = tree_of(with_marks(with_marks(data, own_tree(types)), own)) if is_edit else own
+                line["types"] = {"py": tree} if tree else None
+        elif types is not None:
             line["types"] = types
         options: ImportOptions = {"replace": if_tag is None, "allow_unknown_fields": allow_unknown_fields}
         if reason is not None:

@@ -15,7 +15,8 @@ _CHANGED = (
 )
 _LATE = (
     "a compensation reads the variable '{}', which gets its value after a later wait, so it never sees that value. "
-    "Read `posthorn.attempt().step_result` in an undo, or register the compensation later"
+    "Read `posthorn.attempt().step_result` in an undo, register the compensation later, "
+    "or pass it the value of a loop's previous round as an argument"
 )
 _NEXT_ROUND = (
     "a compensation reads the loop's variable '{}', which gets its next value before the workflow waits again. "
@@ -97,10 +98,16 @@ def _is_filled_late(flow: Flow, variable: Variable, step: StepCode) -> bool:
     is_container = any(_is_container(flow, assigned_value(one)) for one in variable.bindings)
     if not all(_follows_wait(flow, one, call) for one in (writes + uses if is_container else writes)):
         return False
-    # In a loop, the value of the round before may be meant, except for the result of the undone step itself.
-    if any(one.loops() & call.loops() and one.statement is not call.statement for one in writes):
+    if any(one.loops() & call.loops() and _keeps_round(one) for one in writes):
         return False
     return any(_branches(call) <= _branches(one) for one in writes)
+
+
+def _keeps_round(write: Place) -> bool:
+    """After `previous = item`, a compensation may mean the item of the round before."""
+    value = assigned_value(write)
+    source = write.scope.find(value.node.id) if value and _is_name(value) else None
+    return source is not None and all(one.statement in write.loops() for one in source.bindings)
 
 
 def _follows_wait(flow: Flow, place: Place, call: Place) -> bool:

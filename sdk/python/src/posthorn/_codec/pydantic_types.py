@@ -96,7 +96,7 @@ class PydanticType(Converter):
                 # A valid value may also differ, as with NaN or a private attribute that is not data.
                 if not is_equal and _MASK in dump_json(data):
                     continue
-                if not zone_count and self._is_kept(value, read):
+                if is_equal and not zone_count and self._is_kept(value, read):
                     return data
                 data = tolerating(partial(self._marks.add, value), data)
                 if self._is_kept(value, read := self._marks.restore(read, data)):

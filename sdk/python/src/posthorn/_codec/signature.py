@@ -93,7 +93,7 @@ class Signature:
         if not self.parameters:
             return (), {}
         if self._is_whole:
-            if (not body or body == b"{}") and self._takes_default(body, content_type):
+            if self.takes_default(body, content_type):
                 return (unshared(self.parameters[0].default),), {}
             return (self._decode_whole(body or b"", what, content_type),), {}
         arguments = self._decode_json(body, what, content_type)
@@ -103,8 +103,10 @@ class Signature:
                 arguments[name] = unshared(default)
         return (), arguments
 
-    def _takes_default(self, body: bytes | None, content_type: str | None) -> bool:
-        """Decides for a missing message, which is an empty body, or `{}` from a caller that has no hints."""
+    def takes_default(self, body: bytes | None, content_type: str | None = None) -> bool:
+        """A missing message is an empty body, or `{}` from a caller that has no hints."""
+        if not self._is_whole or (body and body != b"{}"):
+            return False
         default, converter = self.parameters[0].default, self.input.converter
         is_raw = converter.exact is bytes or (content_type and not _JSON_TYPE.match(content_type))
         if default is inspect.Parameter.empty or default is Ellipsis or is_raw:

@@ -35,9 +35,12 @@ def tree_in(body: bytes) -> object:
     """Returns `None` if there is no trailer, or it is invalid or from another SDK."""
     bits = body[len(without_trailer(body)) + 8 :].translate(_TO_BITS)
     try:
-        types = parse_json(int(bits, 2).to_bytes(len(bits) // 8))
+        return own_tree(parse_json(int(bits, 2).to_bytes(len(bits) // 8)))
     except ValueError:
         return None
+
+
+def own_tree(types: object) -> object:
     return types.get("py") if isinstance(types, dict) else None
 
 
@@ -46,7 +49,7 @@ def with_marks(data: Any, tree: object) -> Any:
     if not isinstance(tree, dict) or not tree:
         return data
     name = tree.get("")
-    data = marked(data, name if isinstance(name, str) else "")
+    data = marked(data, name if isinstance(name, str) else getattr(data, "mark", ""))
     for key, part in _parts(data):
         data[key] = with_marks(part, _branch(tree, key))
     return data

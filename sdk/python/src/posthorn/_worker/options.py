@@ -71,12 +71,11 @@ class WorkerSettings:
 
 
 def _with_django(hooks: tuple[Hook, ...]) -> tuple[Hook, ...]:
-    """Django replaces a broken connection only between web requests, so a worker's threads would keep theirs."""
     if "django.conf" not in sys.modules or not sys.modules["django.conf"].settings.configured:
         return hooks
-    from ..django import close_connections
+    from ..django import ReplaceBrokenConnections, close_connections
 
-    return hooks if close_connections in hooks else (close_connections, *hooks)
+    return hooks if close_connections in hooks else (ReplaceBrokenConnections(), *hooks)
 
 
 def _token_issuers(users: Sequence[str] | None) -> list[str] | None:

@@ -46,6 +46,8 @@ class Entry:
     """Is not a part of the protocol, and lasts only until the start. It allows for fields that the code has gained."""
     is_loose: bool = False
     """Is not a part of the protocol. See `Arguments.is_loose`."""
+    extra: int = 0
+    """Is not a part of the protocol. See `Arguments.extra`."""
 
     @staticmethod
     def of(received: Item, body: bytes | None, note: bytes | None) -> Entry:
@@ -101,7 +103,7 @@ class Entry:
         return f"the unknown entry '{self.end or self.e}'"
 
 
-_OTHER_FIELDS = ("body", "note", "earlier_digests", "is_loose")
+_OTHER_FIELDS = ("body", "note", "earlier_digests", "is_loose", "extra")
 _FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in _OTHER_FIELDS)
 _values_of = attrgetter(*_FIELDS)
 

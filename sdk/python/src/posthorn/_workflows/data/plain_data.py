@@ -46,6 +46,7 @@ _DICTIONARIES = (dict, OrderedDict, defaultdict, Counter)
 # If a function has captured variables, its digest has this bit, then 11 bits for their names, and 20 for the data.
 _HAS_CAPTURES = 1 << 31
 _DATA_BITS = 20
+EXTRA_BITS = 12
 _NAME_VALUES = 1 << 11
 _TEXT_SIZE_MAX = 1000
 _FIRST_FORMS_MAX = 256
@@ -113,6 +114,8 @@ class Arguments(NamedTuple):
     """The ids of the objects that are not copied. It is `None` if nothing needs a copy."""
     is_loose: bool = False
     """The digest covers objects that are not copied. They may be the program's, and differ in a correct replay."""
+    extra: int = 0
+    """Further bits of a digest that has only 20 for its data. Those of a loose one cover all but the fixed data."""
 
     @staticmethod
     def simple(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Arguments | None:
@@ -145,12 +148,14 @@ class Arguments(NamedTuple):
         kept = walk.kept if walk.seen else None
         variables = {name: form for name in sorted(captured) if (form := walk.variable(captured[name])) is not None}
         data, names = ",".join([*forms, *filter(None, variables.values())]), ",".join(variables)
+        loose = ",".join(walk.loose)
         return Arguments(
             [value for value, _ in parts],
             {name: value for name, (value, _) in named.items()},
-            _loose_digest(data, names, ",".join(walk.loose)) if walk.loose else _digest_of_call(data, names),
+            _loose_digest(data, names, loose) if loose else _digest_of_call(data, names),
             kept,
-            bool(walk.loose),
+            bool(loose),
+            digest_of_text(f"{names};{loose}" if loose else data) % (1 << EXTRA_BITS),
         )
 
     def for_attempt(self) -> Arguments:
@@ -164,7 +169,7 @@ def digest_of_value(value: object, shared: Container[int] = ()) -> int | None:
 def _digest_of_call(data: str, names: str = "") -> int | None:
     if not names:
         return digest_of_text(data) % _HAS_CAPTURES or 1 if data else None
-    return _HAS_CAPTURES | (digest_of_text(names) << _DATA_BITS) % _HAS_CAPTURES | digest_of_text(data) >> 12
+    return _HAS_CAPTURES | (digest_of_text(names) << _DATA_BITS) % _HAS_CAPTURES | digest_of_text(data) >> EXTRA_BITS
 
 
 def _loose_digest(fixed: str, names: str, loose: str) -> int:
@@ -173,7 +178,7 @@ def _loose_digest(fixed: str, names: str, loose: str) -> int:
     They always differ from those of version 0.5, whose workers would otherwise compare the rest.
     """
     high = (digest_of_text(names) ^ (1 + digest_of_text(fixed) % (_NAME_VALUES - 1))) % _NAME_VALUES
-    return _HAS_CAPTURES | high << _DATA_BITS | digest_of_text(f"{fixed};{loose}") >> 12
+    return _HAS_CAPTURES | high << _DATA_BITS | digest_of_text(f"{fixed};{loose}") >> EXTRA_BITS
 
 
 def _parameters_of(function: Callable[..., Any] | None) -> Sequence[str]:

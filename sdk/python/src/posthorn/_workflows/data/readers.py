@@ -8,7 +8,7 @@ from typing import Any
 
 from ..._codec import ANY, Codec, Signature
 from ..._codec.records import Record
-from ...errors import EncodeError
+from ...errors import DecodeError, EncodeError
 
 UNKNOWN: Any = object()
 """Stands for a body that is not JSON, and for a value that has no form in JSON."""
@@ -58,6 +58,13 @@ class InputReader(Reader):
         if self._is_whole:
             return args[0]
         return self._defaults | kwargs
+
+    def without_default(self, body: bytes | None) -> Any:
+        """Returns what a missing input is if its parameter's default does not apply, or else `UNKNOWN`."""
+        with suppress(DecodeError):
+            if self._signature.takes_default(body):
+                return super().decode(body)
+        return UNKNOWN
 
     def arguments(self, value: Any) -> tuple[tuple[Any, ...], dict[str, Any]]:
         return ((value,), {}) if self._is_whole else ((), value)

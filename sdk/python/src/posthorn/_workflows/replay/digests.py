@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..data.history import Entry
-from ..data.plain_data import captured_names
+from ..data.plain_data import EXTRA_BITS, captured_names
 
 
 class Digests:
@@ -28,21 +28,30 @@ class Digests:
         self._recorded: set[object] = set()
         self._given: set[object] = set()
 
+    def release_for(self, start: Entry) -> int:
+        """A digest with captured variables has too few bits for a long loop, so `release` carries some more."""
+        return self._release_with(start.extra if _names(start) else None)
+
+    def _release_with(self, extra: int | None) -> int:
+        return self.release if extra is None else (self.release << EXTRA_BITS | extra) % (1 << 32) or 1
+
     def compare(self, start: Entry, recorded: Entry) -> str | None:
         if start.digest == recorded.digest or not (start.digest and recorded.digest):
             return None
         if start.revision != recorded.revision:
             return None
         # A function may come to capture other variables. In a loose digest, these bits cover all data that is fixed.
-        has_same_names = not start.has_function or captured_names(start.digest) == captured_names(recorded.digest)
-        if recorded.release == self.release and not (start.is_loose and has_same_names):
+        has_same_names = _names(start) == _names(recorded)
+        is_own = self.release and recorded.release == self._release_with(_extra(recorded))
+        if is_own and not (start.is_loose and has_same_names):
             return _reason(start, "Sort sets, and take times and random values from `w`. If the change is on purpose")
-        old, new = _key(start, recorded.digest), _key(start, start.digest)
+        old, new = _key(recorded, _extra(recorded)), _keys(start)
         self._recorded.add(old)
-        self._given.add(new)
-        if old in self._given or new in self._recorded:
+        self._given |= new
+        if old in self._given or not new.isdisjoint(self._recorded):
             return _swapped(start)
-        if recorded.release and has_same_names and not start.is_loose and self._may_run(recorded):
+        has_other_data = not has_same_names and _extra(recorded) == start.extra if start.is_loose else has_same_names
+        if recorded.release and has_other_data and self._may_run(recorded):
             if recorded.digest in (start.earlier_digests or tuple)():
                 return None
             self.changed_functions.add(recorded.step)
@@ -53,7 +62,7 @@ class Digests:
         return None
 
     def check_new(self, start: Entry) -> str | None:
-        return _swapped(start) if self._recorded and _key(start, start.digest) in self._recorded else None
+        return _swapped(start) if self._recorded and not self._recorded.isdisjoint(_keys(start)) else None
 
     def _may_run(self, start: Entry) -> bool:
         if start.kind != "function":
@@ -74,8 +83,21 @@ def _ended_steps(history: list[Entry]) -> Iterator[int]:
             yield from range(count + 1) if entry.step == on_cancel else (entry.step,)
 
 
-def _key(start: Entry, digest: int | None) -> object:
-    return start.kind, start.name, start.type, digest
+def _names(start: Entry) -> int:
+    return captured_names(start.digest) if start.has_function else 0
+
+
+def _extra(start: Entry) -> int | None:
+    return start.release % (1 << EXTRA_BITS) if start.release and _names(start) else None
+
+
+def _key(start: Entry, extra: int | None) -> object:
+    return start.kind, start.name, start.type, start.digest, extra
+
+
+def _keys(start: Entry) -> set[object]:
+    """An entry of version 0.5 has no extra bits."""
+    return {_key(start, None), _key(start, _extra(start))}
 
 
 def _swapped(start: Entry) -> str:

@@ -312,7 +312,7 @@ class Execution(RunState):
             if start.body and not start.digest and start.kind not in ("run", "version", "write"):
                 start.digest = digest_of_message(start.body, start.routingKey)
             if start.digest:
-                start.release = self.digests.release
+                start.release = self.digests.release_for(start)
                 if self.revisions:
                     start.revision = self.revisions.get(start.revised_name) or None
             if self.cursor.is_replaying and self.cursor.has_next(start):

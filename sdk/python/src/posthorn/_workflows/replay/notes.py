@@ -14,7 +14,7 @@ from ...errors import DecodeError, Reject
 from ..data.history import Entry
 from ..data.json_fields import Path, changed_path, missing_paths, replaced, with_fields
 from ..data.plain_data import digest_of_value
-from ..data.readers import UNKNOWN, Reader
+from ..data.readers import UNKNOWN, InputReader, Reader
 from .run_state import RunState
 
 _TAKEN = b'{"as":"taken"}'
@@ -76,6 +76,11 @@ class Notes:
         entry, reader = subject.entry, subject.reader
         if is_new:
             return self._read_new(subject)
+        if isinstance(reader, InputReader) and (value := reader.without_default(entry.body)) is not UNKNOWN:
+            # Version 0.5 gave this value to a run that was not strict.
+            note, data = parse_json(entry.note or _TAKEN), _data_of(entry)
+            if _KEEPS_FIELDS not in note and reader.given(value, data) == note.get("value", data):
+                return value
         if entry.note is None and (reader.what != "result" or entry.since is None):
             return self._read_without_note(subject)
         note = parse_json(entry.note or _TAKEN)

@@ -232,7 +232,7 @@ class Steps:
             captured = captures.values if captures else {}
             arguments = arguments or Arguments.copied(function, args, kwargs, captured, program, execution.first_forms)
             start.earlier_digests = partial(earlier_digests_of_call, function, args, kwargs, captured, program)
-        start.digest, start.is_loose = arguments.digest, arguments.is_loose
+        start.digest, start.is_loose, start.extra = arguments.digest, arguments.is_loose, arguments.extra
         return Call(start.name or "", function, arguments, result, undone, captures, execution.workflow.outputs)
 
     def _compensate(self, start: Entry, call: Call) -> None:
