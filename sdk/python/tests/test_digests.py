@@ -474,3 +474,15 @@ def test_other_arguments_stop_an_open_function_that_also_has_data_that_is_not_co
     history = release(100).history_after()
     assert "may still run" in release(200, release="2").start(history)["reason"]
     assert release(100, "sofa", release="2").start(history)["verdict"] == "waiting"
+
+
+@pytest.mark.parametrize(("names", "verdict"), [(["zoe", "max", "ann"], "waiting"), (["max", "zoe", "ann"], "stopped")])
+def test_steps_of_0_5_that_capture_a_record_cannot_swap_places(scripted_run: Any, names: Any, verdict: str) -> None:
+    async def code(w: posthorn.WorkflowContext) -> None:
+        for order in map(Order, names):
+            await w.with_options(name="pay").step(lambda: charge(order))  # noqa: B023
+
+    begun, start, end, _ = as_of_0_5(scripted_run(code).history_after(1))
+    run = scripted_run(code)
+    # Version 0.5 has recorded this digest for zoe.
+    assert run.start([begun, {**start, "digest": 3112928378}, end])["verdict"] == verdict

@@ -44,6 +44,8 @@ class Entry:
     note: bytes | None = None
     earlier_digests: Callable[[], Iterable[int | None]] | None = None
     """Is not a part of the protocol, and lasts only until the start. It allows for fields that the code has gained."""
+    old_digest: Callable[[], int | None] | None = None
+    """Lasts as long. See `digest_of_0_5`."""
     is_loose: bool = False
     """Is not a part of the protocol. See `Arguments.is_loose`."""
     extra: int = 0
@@ -103,7 +105,7 @@ class Entry:
         return f"the unknown entry '{self.end or self.e}'"
 
 
-_OTHER_FIELDS = ("body", "note", "earlier_digests", "is_loose", "extra")
+_OTHER_FIELDS = ("body", "note", "earlier_digests", "old_digest", "is_loose", "extra")
 _FIELDS = dict.fromkeys(field.name for field in fields(Entry) if field.name not in _OTHER_FIELDS)
 _values_of = attrgetter(*_FIELDS)
 

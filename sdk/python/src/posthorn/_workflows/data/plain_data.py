@@ -136,6 +136,7 @@ class Arguments(NamedTuple):
         program: Container[int],
         first_forms: FirstForms | None = None,
         omissions: Omissions | None = None,
+        is_of_0_5: bool = False,
     ) -> Arguments:
         """The objects of the `program` count as not plain. The `captured` variables count only for the digest."""
         walk = _Walk(program, first_forms or FirstForms(), omissions)
@@ -146,7 +147,8 @@ class Arguments(NamedTuple):
         forms = [form for _, form in (*parts, *(named[name] for name in order if name in named)) if form]
         forms += sorted(f"{name}={form}" for name, (_, form) in named.items() if form and name not in order)
         kept = walk.kept if walk.seen else None
-        variables = {name: form for name in sorted(captured) if (form := walk.variable(captured[name])) is not None}
+        form_of = (lambda value: walk.argument(value)[1]) if is_of_0_5 else walk.variable
+        variables = {name: form for name in sorted(captured) if (form := form_of(captured[name])) is not None}
         data, names = ",".join([*forms, *filter(None, variables.values())]), ",".join(variables)
         loose = ",".join(walk.loose)
         return Arguments(
@@ -160,6 +162,13 @@ class Arguments(NamedTuple):
 
     def for_attempt(self) -> Arguments:
         return self if self.kept is None else Arguments.copied(None, self.args, self.kwargs, {}, self.kept)
+
+
+def digest_of_0_5(digest: int | None, *call: Any) -> int | None:
+    """Returns what that version has recorded for a loose digest, unless the data has changed since its first form."""
+    function, args, kwargs, captured, program = call
+    old = Arguments.copied(function, args, kwargs, captured, program, is_of_0_5=True)
+    return None if old.is_loose or Arguments.copied(*call).digest != digest else old.digest
 
 
 def digest_of_value(value: object, shared: Container[int] = ()) -> int | None:

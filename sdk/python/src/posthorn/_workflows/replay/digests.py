@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ..data.history import Entry
 from ..data.plain_data import EXTRA_BITS, captured_names
@@ -27,6 +28,7 @@ class Digests:
         # These hold only the steps that differ.
         self._recorded: set[object] = set()
         self._given: set[object] = set()
+        self._has_old = False
 
     def release_for(self, start: Entry) -> int:
         """A digest with captured variables has too few bits for a long loop, so `release` carries some more."""
@@ -36,6 +38,9 @@ class Digests:
         return self.release if extra is None else (self.release << EXTRA_BITS | extra) % (1 << 32) or 1
 
     def compare(self, start: Entry, recorded: Entry) -> str | None:
+        # A node of version 0.5 also drops `release`, but then the digest is of today's form.
+        if start.old_digest and not recorded.release and _names(start) != _names(recorded):
+            start = _as_of_0_5(start)
         if start.digest == recorded.digest or not (start.digest and recorded.digest):
             return None
         if start.revision != recorded.revision:
@@ -48,6 +53,7 @@ class Digests:
         old, new = _key(recorded, _extra(recorded)), _keys(start)
         self._recorded.add(old)
         self._given |= new
+        self._has_old |= not recorded.release
         if old in self._given or not new.isdisjoint(self._recorded):
             return _swapped(start)
         has_other_data = not has_same_names and _extra(recorded) == start.extra if start.is_loose else has_same_names
@@ -62,7 +68,10 @@ class Digests:
         return None
 
     def check_new(self, start: Entry) -> str | None:
-        return _swapped(start) if self._recorded and not self._recorded.isdisjoint(_keys(start)) else None
+        if not self._recorded:
+            return None
+        old = _keys(_as_of_0_5(start)) if self._has_old and start.old_digest else set()
+        return None if self._recorded.isdisjoint(_keys(start) | old) else _swapped(start)
 
     def _may_run(self, start: Entry) -> bool:
         if start.kind != "function":
@@ -81,6 +90,10 @@ def _ended_steps(history: list[Entry]) -> Iterator[int]:
             on_cancel = count if entry.kind == "on_cancel" else on_cancel
         else:
             yield from range(count + 1) if entry.step == on_cancel else (entry.step,)
+
+
+def _as_of_0_5(start: Entry) -> Entry:
+    return replace(start, digest=start.old_digest() if start.old_digest else None, release=None, is_loose=False)
 
 
 def _names(start: Entry) -> int:

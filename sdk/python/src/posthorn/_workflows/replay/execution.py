@@ -326,7 +326,7 @@ class Execution(RunState):
             self.stop_here(self._describe(error))
             return None
         finally:
-            start.earlier_digests = None
+            start.earlier_digests = start.old_digest = None
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
         if reason := self.digests.compare(start, recorded):

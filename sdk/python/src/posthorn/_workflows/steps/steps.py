@@ -16,7 +16,7 @@ from ..._kind import Message, handler_of, name_of, untyped_message
 from ..._wire.items import without_none
 from ..activity import Activity
 from ..data.history import Entry
-from ..data.plain_data import Arguments, ProgramVariables
+from ..data.plain_data import Arguments, ProgramVariables, digest_of_0_5
 from ..event_loop.lines import calling_line
 from ..function_kind import WorkflowKind
 from ..functions.added_fields import earlier_digests_of_call
@@ -232,6 +232,8 @@ class Steps:
             captured = captures.values if captures else {}
             arguments = arguments or Arguments.copied(function, args, kwargs, captured, program, execution.first_forms)
             start.earlier_digests = partial(earlier_digests_of_call, function, args, kwargs, captured, program)
+            if arguments.is_loose:
+                start.old_digest = partial(digest_of_0_5, arguments.digest, function, args, kwargs, captured, program)
         start.digest, start.is_loose, start.extra = arguments.digest, arguments.is_loose, arguments.extra
         return Call(start.name or "", function, arguments, result, undone, captures, execution.workflow.outputs)
 
