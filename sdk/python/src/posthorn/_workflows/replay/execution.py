@@ -312,7 +312,7 @@ class Execution(RunState):
             if start.body and not start.digest and start.kind not in ("run", "version", "write"):
                 start.digest = digest_of_message(start.body, start.routingKey)
             if start.digest:
-                start.release = self.digests.release
+                start.release = self.digests.release_for(start)
                 if self.revisions:
                     start.revision = self.revisions.get(start.revised_name) or None
             if self.cursor.is_replaying and self.cursor.has_next(start):
@@ -326,7 +326,7 @@ class Execution(RunState):
             self.stop_here(self._describe(error))
             return None
         finally:
-            start.earlier_digests = None
+            start.earlier_digests = start.old_digest = None
 
     def compare_digests(self, start: Entry, recorded: Entry) -> None:
         if reason := self.digests.compare(start, recorded):
