@@ -17,8 +17,10 @@
 #include <cstdint>
 #include <exception>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -59,6 +61,29 @@ enum class topic : std::uint8_t {
   calls = 70
 };
 
+[[nodiscard]] constexpr std::string_view name_of(topic which) noexcept {
+  switch (which) {
+    case topic::schema: return "schema";
+    case topic::status: return "status";
+    case topic::queues: return "queues";
+    case topic::actors: return "actors";
+    case topic::management: return "management";
+    case topic::history: return "history";
+    case topic::failover: return "failover";
+    case topic::groups: return "groups";
+    case topic::copies: return "copies";
+    case topic::standby: return "standby";
+    case topic::clocks: return "clocks";
+    case topic::crashes: return "crashes";
+    case topic::gateways: return "gateways";
+    case topic::kafka: return "kafka";
+    case topic::keys: return "keys";
+    case topic::workers: return "workers";
+    case topic::calls: return "calls";
+  }
+  return "unknown";
+}
+
 // Topics that are not bulk use the connection for small frames.
 [[nodiscard]] constexpr bool is_bulk(topic which) noexcept {
   return which > topic::status && which != topic::groups && which != topic::clocks;
@@ -71,6 +96,7 @@ struct link_figures {
   std::chrono::microseconds round_trip{0};
   std::uint64_t bytes_sent = 0, bytes_received = 0, bytes_unacknowledged = 0, reconnects = 0;
   std::string relayed_by{};  // the name of a third node, while there is no direct connection
+  std::map<topic, std::uint64_t> frames_sent{};
 };
 
 // A quiet node sends all its heartbeats at this interval (docs/internals/adr/0017-journal-groups.md).

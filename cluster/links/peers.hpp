@@ -26,7 +26,8 @@ struct peer {
   session shared;
   traffic counted;
   std::uint64_t reconnects = 0;
-  bool has_failed = false;  // its last session ended with an error, which was logged
+  std::array<std::uint64_t, 256> frames_sent{};  // by topic
+  bool has_failed = false;                       // its last session ended with an error, which was logged
 
   // These are reset with each session.
   struct session_state {

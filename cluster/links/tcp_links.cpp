@@ -38,6 +38,15 @@ bool tolerates_loss(topic which) {
          which == topic::copies || which == topic::standby || which == topic::clocks || which == topic::keys;
 }
 
+std::map<topic, std::uint64_t> frames_by_topic(const peer& receiver) {
+  std::map<topic, std::uint64_t> out;
+  for (std::size_t channel = 0; channel < receiver.frames_sent.size(); ++channel) {
+    if (const auto count = receiver.frames_sent[channel]; count != 0)
+      out[static_cast<topic>(channel)] = count;
+  }
+  return out;
+}
+
 std::uint64_t draw_process() {
   std::random_device chance;
   return std::uint64_t{chance()} << 32U | chance() | 1U;
@@ -170,8 +179,11 @@ public:
   bool is_up(node_number node) const override { return up_.contains(node); }
 
   void send(node_number to, topic which, frame what) override {
-    if (const auto found = up_.find(to); found != up_.end())
-      found->second->send(lane_of(which), {static_cast<std::uint8_t>(which), std::move(what)});
+    const auto found = up_.find(to);
+    if (found == up_.end()) return;
+    const auto channel = static_cast<std::uint8_t>(which);
+    ++found->second->frames_sent[channel];
+    found->second->send(lane_of(which), {channel, std::move(what)});
   }
 
   bool has_room(node_number to, topic which) const override {
@@ -200,7 +212,7 @@ public:
                      one.now.connections[small_lane] != nullptr && one.now.connections[bulk_lane] != nullptr,
                      small.round_trip(), one.counted.sent, one.counted.received,
                      small.size_unacknowledged() + bulk.size_unacknowledged(), one.reconnects,
-                     tunnels_.relay_to(store)});
+                     tunnels_.relay_to(store), frames_by_topic(one)});
     }
     return out;
   }

@@ -91,6 +91,10 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   of_links("posthorn_cluster_link_connected", "gauge", "1 while the link has its connections.",
            &link::is_connected);
   of_links("posthorn_cluster_link_sent_bytes_total", "counter", "Bytes sent to the peer.", &link::bytes_sent);
+  out.begin("posthorn_cluster_link_sent_frames_total", "counter", "Frames sent to the peer.");
+  for (const auto& one : own.links) {
+    for (const auto& [topic, count] : one.frames_sent) out.add(count, {{"peer", one.peer}, {"topic", topic}});
+  }
   of_links("posthorn_cluster_link_received_bytes_total", "counter", "Bytes received from the peer.",
            &link::bytes_received);
   of_links("posthorn_cluster_link_unacknowledged_bytes", "gauge",

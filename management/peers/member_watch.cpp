@@ -199,6 +199,8 @@ void member_watch::on_links(const std::vector<cluster::link_figures>& all) {
     if (its == all.end()) continue;
     links_.push_back({member.name, member.address, its->is_connected, its->round_trip, its->bytes_sent,
                       its->bytes_received, its->bytes_unacknowledged, its->reconnects});
+    for (const auto& [which, count] : its->frames_sent)
+      links_.back().frames_sent.emplace(cluster::name_of(which), count);
   }
 }
 

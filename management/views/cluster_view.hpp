@@ -41,6 +41,7 @@ struct link_summary {
   bool is_connected = false;
   std::chrono::microseconds round_trip{0};
   std::uint64_t bytes_sent = 0, bytes_received = 0, bytes_unacknowledged = 0, reconnects = 0;
+  std::map<std::string, std::uint64_t> frames_sent{};  // by topic; only for this node's own links
 };
 
 // A virtual host, and a name in it.
