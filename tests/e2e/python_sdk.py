@@ -7,8 +7,8 @@ from typescript_sdk import script
 SDK = ROOT / "sdk" / "python"
 
 
-def program(t, nodes, path, *arguments):
+def program(t, nodes, path, *arguments, environment=None, start=True):
     """Starts a Python file, which ends with the test."""
-    running = script(t, nodes, "", environment={"PYTHONPATH": str(SDK / "src")}, start=False)
+    running = script(t, nodes, "", environment={"PYTHONPATH": str(SDK / "src"), **(environment or {})}, start=False)
     running.command = [sys.executable, str(path), *map(str, arguments)]
-    return running.start()
+    return running.start() if start else running

@@ -43,6 +43,18 @@ def lead_from(group, queue, node):
     poll(f"{node} leads {queue}", lambda: leader_of(group, queue, node) is node, WITHIN)
 
 
+def lead_shard_from(group, service, node):
+    """Moves the leader of the service's only shard to this node, and returns the id of its Raft group."""
+    def shard():
+        return node.api("GET", f"actors/shards?name={service}")[0]
+
+    wait_whole(group)
+    if shard()["leader"] != node.name:
+        node.api("POST", "cluster/transfer", {"group": shard()["id"], "to": node.name}, 204)
+    poll(f"{node} leads {service}", lambda: shard()["leader"] == node.name, WITHIN)
+    return shard()["id"]
+
+
 def declare(group, queue, node, arguments=None):
     """Makes a replicated queue that this node leads."""
     with node.connect() as connection:

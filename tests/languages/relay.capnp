@@ -5,3 +5,4 @@ struct Trip { language @0 :Text; baton @1 :PassOn; }
 struct Passed { trail @0 :Text; }
 struct Waiting { caller @0 :Text; }
 struct Late {}
+struct Count { count @0 :UInt32; }
