@@ -1,12 +1,14 @@
-"""The Python worker of workers.py and calls.py. It has the kinds that the callers in workers.mjs use.
+"""The Python worker of workers.py, calls.py and three_nodes.py. It has the kinds that the callers in workers.mjs use.
 
 With the arguments CASE SECONDS, it runs callers instead, and prints their results as JSON.
+BENCH_SHARDS sets the shards of the worker's service.
 """
 import asyncio
 import dataclasses
 import itertools
 import json
 import logging
+import os
 import statistics
 import sys
 import time
@@ -63,13 +65,17 @@ async def measure(case: str, seconds: float) -> dict[str, float]:
             total = await client.call(Counter.add, str(key), n=1)
             assert total.count == earlier + 1
 
+        async def create() -> None:
+            total = await client.call(Counter.add, str(next(numbers)), n=1)
+            assert total.count == 1
+
         async def run() -> None:
             result = await client.call(three, str(next(numbers)), n=1)
             assert result == {"n": 4}
 
         if case == "sync":
             return {"run_p50_ms": (await load(1, run, WARM_UP_SECONDS))["p50_ms"]}
-        call = run if case == "workflow" else count
+        call = {"workflow": run, "fresh": create}.get(case, count)
         await load(CALLERS, call, WARM_UP_SECONDS)
         return await load(1 if case == "single" else CALLERS, call, seconds)
 
@@ -79,4 +85,7 @@ if __name__ == "__main__":
         print(json.dumps(asyncio.run(measure(sys.argv[1], float(sys.argv[2])))))
     else:
         logging.basicConfig(level=logging.INFO)
-        posthorn.serve("bench", [Counter, three])
+        if shards := os.environ.get("BENCH_SHARDS"):
+            posthorn.serve("bench", [Counter, three], shards=int(shards))
+        else:
+            posthorn.serve("bench", [Counter, three])
