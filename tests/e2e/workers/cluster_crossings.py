@@ -1,4 +1,4 @@
-"""What a call costs on three nodes: its turns, and its crossings between nodes (ADR 51).
+"""What a call costs on three nodes: its turns, and its crossings between nodes (ADR 52).
 
 A *crossing* is a message between two nodes that the caller waits for. One caller makes one call at a time, so no frame is shared.
 
