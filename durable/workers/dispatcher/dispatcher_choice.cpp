@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/secret.hpp"
 #include "durable/workers/dispatcher/dispatcher.hpp"
 
 namespace posthorn::workers {
@@ -156,7 +157,7 @@ bool dispatcher::has_workers(std::string_view service, std::string_view release)
 std::pair<const worker_offer*, node_number> dispatcher::find_offer(worker_id id, std::string_view key) const {
   const auto found = workers_.find(id);
   if (found == workers_.end() || found->second.node == out_.self || key.empty() ||
-      found->second.offer.join_key != key)
+      secret{found->second.offer.join_key} != secret{std::string{key}})
     return {};
   return {&found->second.offer, found->second.node};
 }
