@@ -90,6 +90,16 @@ def test_the_end_of_the_main_connection_ends_the_direct_ones_without_blame():
     asyncio.run(main())
 
 
+def test_workflow_code_may_block_only_for_the_shortest_silence_of_all_connections():
+    async def main():
+        async with served() as one:
+            await one.direct.welcome(worker="7", silenceMax=8000)
+            await one.start(one.direct, "a")
+            assert one.worker.hang_policy.seconds(60) == 6
+
+    asyncio.run(main())
+
+
 def test_a_node_that_takes_a_direct_connection_for_a_client_loses_it():
     async def main():
         async with served() as one:

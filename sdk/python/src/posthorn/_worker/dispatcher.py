@@ -142,7 +142,7 @@ class Dispatcher:
             self._lost_tasks.update(one for one in self._running if one.host is session and not one.is_aborted)
             session.abandon(reason)
             self.sent_results.move_to(self.lost_results)
-            self._follow_shortest_silence()
+            self.follow_shortest_silence()
 
     def receive(self, item: Item) -> None:
         if item["t"] == "welcome" and not self._has_drained:
@@ -154,7 +154,7 @@ class Dispatcher:
         name = item["t"]
         if name == "task":
             if "silenceMax" in item:
-                self._follow_shortest_silence()
+                self.follow_shortest_silence()
             self._begin(session.add(item))
         elif name == "value" and item["grant"] in session.tasks:
             session.tasks[item["grant"]].on_value(item)
@@ -186,7 +186,7 @@ class Dispatcher:
     def _sessions(self) -> list["_Session"]:
         return [one for one in (self._session, *(link.session for link in self._direct)) if one is not None]
 
-    def _follow_shortest_silence(self) -> None:
+    def follow_shortest_silence(self) -> None:
         if sessions := self._sessions():
             self.hang_policy.silence = min((one.silence for one in sessions), key=lambda silence: silence.limit)
 
@@ -273,6 +273,7 @@ class _DirectLink:
             return
         elif "worker" in item:
             self.session = self._worker.new_session(self.transport, item)
+            self._worker.follow_shortest_silence()
         else:
             self._worker.close_direct(self, "a node of 0.5.0 takes no direct connections")
 
