@@ -6,7 +6,6 @@
 #include "durable/state/actor_erasure.hpp"
 #include "durable/turns/wait_checks.hpp"
 
-#include <algorithm>
 #include <exception>
 
 namespace posthorn::handling {

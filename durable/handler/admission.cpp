@@ -1,12 +1,11 @@
 #include "durable/handler/admission.hpp"
 
 #include "broker/node_context.hpp"
-#include "broker/queues/salvaged_state.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/turns/run_indexing.hpp"
-#include "mailbox/message/with_header.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 
 #include <algorithm>
 

@@ -7,7 +7,6 @@
 #include "broker/node_context.hpp"
 #include "broker/publishing/hidden_failures.hpp"
 #include "durable/encoding/known_types.hpp"
-#include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/joined_reason.hpp"

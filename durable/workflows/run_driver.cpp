@@ -2,12 +2,10 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/kinds/served_kind.hpp"
 #include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/workflows/run_events.hpp"
 #include "durable/workflows/run_senders.hpp"
-#include "durable/workflows/step_outputs.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/message/properties.hpp"
 

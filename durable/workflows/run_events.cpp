@@ -6,7 +6,6 @@
 #include "broker/publishing/hidden_failures.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/encoding/message_tree.hpp"
-#include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/json_bodies.hpp"
 #include "durable/workflows/run_host.hpp"

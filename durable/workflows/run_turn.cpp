@@ -2,7 +2,6 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
-#include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/workflows/function_calls.hpp"
 #include "durable/workflows/run_attempts.hpp"
