@@ -286,7 +286,8 @@ def test_a_schedule_refuses_an_input_that_needs_a_trailer(posthorn_node):
         schedules.set("daily", cron="0 0 * * *", to="diary/1", input=posthorn.message(Diary.note, SUMMER, {}))
 
 
-def test_a_tuple_in_a_sequence_of_a_model_stays_a_tuple():
-    model = pytest.importorskip("pydantic", minversion="2").create_model("Order", skus=(Sequence[str], ...))
+@pytest.mark.parametrize("item", ["lamp", 2**60, PRICE, SUMMER])
+def test_a_tuple_in_a_sequence_of_a_model_stays_a_tuple(item):
+    model = pytest.importorskip("pydantic", minversion="2").create_model("Order", items=(Sequence[type(item)], ...))
     codec = codec_of(model)
-    assert codec.decode(codec.encode(model(skus=("lamp",)), "value"), "value").skus == ("lamp",)
+    assert codec.decode(codec.encode(model(items=(item,)), "value"), "value").items == (item,)

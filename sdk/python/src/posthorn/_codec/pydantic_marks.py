@@ -37,7 +37,7 @@ class ModelMarks:
         if not isinstance(data, Marked) or isinstance(value, set | frozenset):
             return value
         with suppress(Mismatch):
-            if converter and type(value) is data.base and value == data:
+            if converter and type(value) is data.base and data in (value, tolerating(converter.encode, value)):
                 return converter.decode(data)
         if isinstance(value, datetime | time):
             return in_marked_zone(value, data) if _has_offset_of(value, data) else value
