@@ -1,7 +1,10 @@
-"""A client of tests/e2e/workers/cluster_entrances.py. It connects, waits for a line, calls `add` once, and prints the count or "timeout".
+"""A client of tests/e2e/workers/cluster_entrances.py.
+
+It connects, waits for a line, calls `add` once, and prints the count or "timeout".
 
 usage: one_call.py ACTOR SECONDS
 """
+
 import sys
 
 import posthorn

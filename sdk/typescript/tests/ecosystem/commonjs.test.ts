@@ -65,13 +65,13 @@ test('Jest with its defaults runs a test node and a worker', async t => {
         let count = 0;
         w.onSignal(go, () => count++);
         await w.condition(() => count > 0);
-        w.step('forgotten', () => {});
+        w.step('forgotten', () => Promise.reject(reject('lost')));
       });
       const node = await testNode([flow], { patience: '30s', log() {} });
       await node.signalWithStart(flow, '1', {}, go);
       const [{ reason }] = await node.problems();
       await node.close();
-      expect(reason).toMatch(/without awaiting function 'forgotten'.*worker.test.js:17:/);
+      expect(reason).toMatch(/without reading the failure of function 'forgotten'.*worker.test.js:17:/);
     });`,
   );
   const jest = [join(libraries, 'jest/bin/jest.js'), '--testTimeout=60000', '--runInBand'];
