@@ -44,7 +44,7 @@ def lead_from(group, queue, node):
 
 
 def lead_shard_from(group, service, node):
-    """Moves the leader of the service's only shard to this node, and returns the id of its Raft group."""
+    """Moves the leader of the service's only shard to this node."""
     def shard():
         return node.api("GET", f"actors/shards?name={service}")[0]
 
@@ -52,7 +52,6 @@ def lead_shard_from(group, service, node):
     if shard()["leader"] != node.name:
         node.api("POST", "cluster/transfer", {"group": shard()["id"], "to": node.name}, 204)
     poll(f"{node} leads {service}", lambda: shard()["leader"] == node.name, WITHIN)
-    return shard()["id"]
 
 
 def declare(group, queue, node, arguments=None):

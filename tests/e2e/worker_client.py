@@ -140,6 +140,10 @@ class connection:
         self.send({"t": "hello", **({"credit": CREDIT} if "manifest" in fields else {}), **fields})
         return self.receive()
 
+    def result(self, task, **fields):
+        """By default, the first message is done and the task ends."""
+        self.send({"t": "result", "grant": task["grant"], "at": 0, "verdict": "done", "version": 0, "end": True, **fields})
+
     def close(self):
         """Ends the connection as a crash would."""
         with contextlib.suppress(OSError):
@@ -152,10 +156,6 @@ class worker(connection):
         super().__init__(t, node, port, tls)
         self.welcome = self.hello(manifest=body(served), **hello)
         require(self.welcome["t"] == "welcome", str(self.welcome))
-
-    def result(self, task, **fields):
-        """By default, the first message is done and the task ends."""
-        self.send({"t": "result", "grant": task["grant"], "at": 0, "verdict": "done", "version": 0, "end": True, **fields})
 
     def serve(self, handle):
         """Runs turns and queries on a thread. `handle(actor, state, message)` returns the fields of a result.

@@ -20,7 +20,7 @@ import typescript_sdk
 from applications import GUEST, call
 from cluster_harness import cluster
 from cluster_shards import NO_SPREAD
-from harness import equal, poll
+from harness import equal, poll, skip
 from mqtt_raw import gone
 from mqtt_stage import stage
 from replicas import WITHIN, declare, lead_shard_from
@@ -31,7 +31,7 @@ Item = dict[str, Any]
 Call = Callable[[], str]  # It returns the count in the reply, TIMEOUT, UNAVAILABLE, or any other error.
 
 REPLY, TIMEOUT, UNAVAILABLE = "1", "timeout", "unavailable"
-LONG_SECONDS, SHORT_SECONDS = 45, 3
+LONG_SECONDS, SHORT_SECONDS, HTTP_SECONDS_MAX = 45, 3, 20
 PROGRAMS = ROOT / "tests" / "languages"
 SHOP = manifest("shop", actor("stock", "add", "look", subscriptions=[{"exchange": "amq.topic", "pattern": "add.{id}", "message": "add"}]), shards=1)
 FRONT = manifest("front", actor("asker", "go"), shards=1)
@@ -44,6 +44,12 @@ def handle(name: str, state: int | None, message: Item) -> Item:
     count = (state or 0) + 1
     published = {"do": "publish", "exchange": "amq.topic", "routingKey": "added", "type": "added", "body": b"%d" % count}
     return {"state": count, "reply": {"count": count}, "effects": [published] if name == "stock/mqtt" else []}
+
+
+def outcome_of(made: concurrent.futures.Future[str]) -> str:
+    if not made.done():
+        return "no end"
+    return repr(made.exception()) if made.exception() else made.result()
 
 
 class Site:
@@ -68,9 +74,17 @@ class Site:
 
     def hold_turns(self) -> None:
         """Returns when the worker has the task of each call."""
+        def has_all_tasks() -> bool:
+            while not self.worker.items.empty():
+                if (item := self.worker.receive())["t"] != "abort":
+                    equal(item["t"], "task", str(item))
+                    self.held.append(item)
+            missing = set(self.calls) - {task["actor"].removeprefix("stock/") for task in self.held}
+            equal({name: outcome_of(self.calls[name]) for name in missing if self.calls[name].done()}, {}, "the calls that ended without a turn")
+            return not missing
+
         self.start_calls()
-        while len({task["actor"] for task in self.held}) < len(self.calls):
-            self.held.append(self.worker.expect("task", WITHIN))
+        poll("the worker has the task of each call", has_all_tasks, WITHIN)
 
     def serve(self) -> None:
         for task in self.held:
@@ -91,19 +105,20 @@ class Site:
 
     def outcomes(self) -> dict[str, str]:
         concurrent.futures.wait(self.calls.values(), self.seconds + 15)
-        return {name: "no end" if not one.done() else repr(one.exception()) if one.exception() else one.result() for name, one in self.calls.items()}
+        return {name: outcome_of(one) for name, one in self.calls.items()}
 
     def check(self, *allowed: tuple[str, int]) -> None:
-        """Each cell must have one of these pairs of outcome and count."""
+        """Each cell must have one of these pairs of outcome and count. An entrance that repeats its call is never unavailable."""
         outcomes = self.outcomes()
         cells = {name: (outcomes[name], count) for name, count in self.counts().items()}
         self.t.note(str(cells))
-        equal({name: cell for name, cell in cells.items() if cell not in allowed}, {}, f"the cells that are none of {allowed}")
+        equal({name: cell for name, cell in cells.items() if cell not in allowed or (name in REPEATING and cell[0] == UNAVAILABLE)}, {},
+              f"the cells that are none of {allowed}")
 
 
 def over_http(site: Site, name: str, key: str | None = None) -> Call:
     def make_call() -> str:
-        got = call(site.entry, f"{name}/add?wait={site.seconds}", key=key, user=GUEST)
+        got = call(site.entry, f"{name}/add?wait={min(site.seconds, HTTP_SECONDS_MAX)}", key=key, user=GUEST)
         return str(got.body["count"]) if got.status == 200 else {503: UNAVAILABLE, 504: TIMEOUT}.get(got.status, str(got[:2]))
     return make_call
 
@@ -177,6 +192,8 @@ def by_program(site: Site, script: Any, *command: object) -> Call:
 
 
 def by_cpp(site: Site, name: str) -> Call:
+    if not site.t.suite.options.examples:
+        raise skip("no --examples given")
     program = pathlib.Path(site.t.suite.options.examples).resolve().parent / "tests/languages/caller"
     return by_program(site, typescript_sdk.script(site.t, site.entry, "", start=False), program, "once", name)
 
@@ -194,7 +211,7 @@ def by_python(site: Site, name: str) -> Call:
 ENTRANCES: dict[str, Callable[[Site, str], Call]] = {
     "http": over_http, "http-with-key": lambda site, name: over_http(site, name, "k"), "amqp": over_amqp, "mqtt": over_mqtt,
     "cpp": by_cpp, "typescript": by_typescript, "python": by_python, "ask": by_ask}
-# The clients and `ask` repeat a call by themselves, so they never return UNAVAILABLE.
+REPEATING = ("cpp", "typescript", "python", "ask")  # These repeat a call by themselves.
 ONCE, AT_MOST_ONCE = [(REPLY, 1)], [(REPLY, 1), (UNAVAILABLE, 0), (UNAVAILABLE, 1)]
 
 
