@@ -151,6 +151,8 @@ def is_identical(one: Any, other: Any) -> bool:
         return is_identical(sorted(one, key=repr), sorted(other, key=repr))
     if isinstance(one, datetime | time) and ZoneInfo in (type(one.tzinfo), type(other.tzinfo)):
         return (one, one.tzinfo, one.fold) == (other, other.tzinfo, other.fold)
+    if isinstance(one, datetime | time) and one.tzinfo is None and one.fold != other.fold:
+        return False
     if isinstance(one, defaultdict) and one.default_factory is not other.default_factory:
         return False
     if isinstance(one, dict):

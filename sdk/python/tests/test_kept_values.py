@@ -11,9 +11,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, tzinfo
 from decimal import Decimal
+from enum import StrEnum
 from functools import cached_property
 from http import HTTPStatus
-from typing import Annotated, Any, Literal, NamedTuple
+from importlib import import_module
+from typing import Annotated, Any, Literal, NamedTuple, TypedDict
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -171,6 +173,9 @@ def test_ordinary_values_are_not_refused(posthorn_node):
         (int, HTTPStatus.OK),
         (Sequence[int], (1,)),
         (set[int], frozenset([1])),
+        (list[Size] | list[str], [Size.SMALL]),
+        (list[float] | list[str], [1]),
+        (list[float] | list[int], []),
     ]
     for hint, value in [*cases, (Any, {"a": [1, 2.5, None, True]}), (date | str, "2030-01-02")]:
         codec_of(hint).encode(value, "state")
@@ -188,7 +193,16 @@ class Summer(tzinfo):
         return value and timedelta(hours=2)
 
 
+class Size(StrEnum):
+    SMALL = "small"
+
+
+class Flagged(TypedDict):
+    emails: bool
+
+
 IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
+SECOND_LOCAL_TIME = datetime(2030, 10, 27, 2, 30, fold=1)
 
 
 @pytest.mark.parametrize(
@@ -203,6 +217,11 @@ IN_BERLIN = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Berlin"))
         (Any, HTTPStatus.OK, "HTTPStatus has no type hint here"),
         (Any, {date.min: 1}, "give the keys a hint"),
         (dict[datetime, int], {IN_BERLIN: 1}, "a key would lose"),
+        (dict[datetime, int], {SECOND_LOCAL_TIME: 1}, "astimezone"),
+        (Contact | Flagged, {"emails": True}, "give them a Literal field"),
+        (list[str] | list[Size], [Size.SMALL], "use one member"),
+        (dict[str, int] | dict[Size, int], {Size.SMALL: 1}, "use one member"),
+        (list[float] | list[int], [1], "use one member"),
         (datetime | None, IN_BERLIN.replace(tzinfo=Summer()), "astimezone"),
     ],
 )
@@ -212,10 +231,29 @@ def test_a_value_that_cannot_come_back_is_refused_with_a_remedy(hint, value, tex
 
 
 def test_a_time_zone_that_a_model_would_lose_is_refused(pydantic):
-    model = pydantic.create_model("Renewal", at=(list[datetime], []), days=(set[datetime], set()))
-    for value in (model(at=[IN_BERLIN.replace(tzinfo=Summer())]), model(days={IN_BERLIN})):
+    fields = {"at": (list[datetime], []), "days": (set[datetime], set()), "fees": (dict[datetime, int], {})}
+    model = pydantic.create_model("Renewal", **fields)
+    values = [model(days={IN_BERLIN}), model(days={SECOND_LOCAL_TIME}), model(fees={IN_BERLIN: 1})]
+    for value in (model(at=[IN_BERLIN.replace(tzinfo=Summer())]), *values):
         with pytest.raises(posthorn.EncodeError, match="would lose its zone"):
             codec_of(model).encode(value, "message")
+
+
+def test_a_value_without_a_hint_keeps_its_class_in_a_record_of_a_model_or_is_refused(pydantic):
+    @dataclass
+    class Note:
+        details: Any
+
+    entry = import_module("typing_extensions").TypedDict("Entry", {"details": Any})
+    details = defaultdict(list)
+    for cls in (Note, NamedTuple("Pair", [("details", Any)]), entry, dict):
+        model = pydantic.create_model("Order", note=(cls, ...))
+        codec, value = codec_of(model), model(note=cls(details=details))
+        if cls in (entry, dict):
+            assert repr(codec.decode(codec.encode(value, "state"), "state")) == repr(value)
+        else:
+            with pytest.raises(posthorn.EncodeError, match="defaultdict would come back as dict: name it in the hint"):
+                codec.encode(value, "state")
 
 
 def test_a_json_name_that_pydantic_would_ignore_is_refused(pydantic):

@@ -25,6 +25,7 @@ from posthorn._codec.trailer import trailer_of, tree_in
 BERLIN = ZoneInfo("Europe/Berlin")
 # The clocks show this time twice.
 SECOND_TIME = datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=BERLIN)
+SECOND_LOCAL_TIME = SECOND_TIME.replace(tzinfo=None)
 SUMMER = datetime(2030, 7, 1, tzinfo=BERLIN)
 PRICE = Decimal("9.90")
 
@@ -39,6 +40,9 @@ class Invoice:
 
 CASES = [
     (datetime, SECOND_TIME, "2030-10-27T02:30:00+01:00"),
+    (datetime, SECOND_LOCAL_TIME, "2030-10-27T02:30:00"),
+    (Any, [SECOND_LOCAL_TIME, time(2, fold=1)], ["2030-10-27T02:30:00", "02:00:00"]),
+    (str | datetime, SECOND_LOCAL_TIME, "2030-10-27T02:30:00"),
     (time | None, time(9, tzinfo=BERLIN), "09:00:00"),
     (Any, SECOND_TIME, "2030-10-27T02:30:00+01:00"),
     (Any, [date(2030, 1, 2), time(9), timedelta(seconds=2)], ["2030-01-02", "09:00:00", 2]),
@@ -286,8 +290,16 @@ def test_a_schedule_refuses_an_input_that_needs_a_trailer(posthorn_node):
         schedules.set("daily", cron="0 0 * * *", to="diary/1", input=posthorn.message(Diary.note, SUMMER, {}))
 
 
-@pytest.mark.parametrize("item", ["lamp", 2**60, PRICE, SUMMER])
+@pytest.mark.parametrize("item", ["lamp", 2**60, PRICE, SUMMER, SECOND_LOCAL_TIME, b"a", timedelta(1)])
 def test_a_tuple_in_a_sequence_of_a_model_stays_a_tuple(item):
     model = pytest.importorskip("pydantic", minversion="2").create_model("Order", items=(Sequence[type(item)], ...))
     codec = codec_of(model)
-    assert codec.decode(codec.encode(model(items=(item,)), "value"), "value").items == (item,)
+    assert repr(codec.decode(codec.encode(model(items=(item,)), "value"), "value").items) == repr((item,))
+
+
+def test_a_tuple_of_models_stays_a_tuple_unless_the_reader_has_a_list():
+    create_model = pytest.importorskip("pydantic", minversion="2").create_model
+    line = create_model("Line", count=(int, 0))
+    order, listed = (create_model("Order", lines=(cls[line] | None, ...)) for cls in (Sequence, list))
+    body = codec_of(order).encode(order(lines=(line(),)), "value")
+    assert [codec_of(cls).decode(body, "value").lines for cls in (order, listed)] == [(line(),), [line()]]

@@ -1,18 +1,22 @@
 """Compares a value with what is read from its JSON, where a constructor, a validator or a union decides that."""
 
 from collections import deque
+from collections.abc import Iterable
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from functools import lru_cache
 from types import NoneType, UnionType
 from typing import Any, Union, get_args, get_origin
 from uuid import UUID
 
 from .converter import Mismatch, describe_class
+from .hints import annotations_of, field_hint
 from .losses import lose, tolerating
 from .parts import all_parts, attributes_of, is_dataclass_object, is_equal, is_model, parts_of
 
 _DATA = (NoneType, int, float, str, bytes, date, time, timedelta, Decimal, UUID, Enum, list, tuple, set, deque, dict)
+_WITHOUT_HINTS = (Any, object, list, tuple, set, frozenset, deque, dict)
 
 
 def is_kept(value: Any, read: Any, is_vague: bool = False) -> bool:
@@ -23,14 +27,20 @@ def is_kept(value: Any, read: Any, is_vague: bool = False) -> bool:
     return True
 
 
+def is_same(one: Any, other: Any) -> bool:
+    """Returns true if the values are equal and have the same classes, also for numbers."""
+    return is_kept(one, other, True) and is_kept(other, one, True)
+
+
 def check_kept(value: Any, read: Any, is_vague: bool = False) -> None:
     """`is_vague` says that no hint names the class, so an equal value of another class is not enough."""
     if is_model(value) and is_model(read):
         _check_model(value, read)
     elif is_dataclass_object(value) and type(value) is type(read):
-        for name, part in parts_of(value):
-            _check_part(name, part, getattr(read, name, None), is_vague)
+        _check_fields(value, parts_of(value), read, is_vague)
         check_attributes(value, read)
+    elif isinstance(value, tuple) and hasattr(value, "_fields") and type(value) is type(read):
+        _check_fields(value, zip(value._fields, value, strict=True), read, is_vague)
     # An integer is the usual default of other numbers.
     elif is_vague and _classes_of(value) != _classes_of(read) and not (type(value) is int and value == read):
         _lose_value(value, read)
@@ -55,6 +65,11 @@ def _check_part(key: object, part: Any, read: Any, is_vague: bool) -> None:
         raise mismatch.within(key) from None
 
 
+def _check_fields(value: Any, fields: Iterable[tuple[str, Any]], read: Any, is_vague: bool) -> None:
+    for name, part in fields:
+        _check_part(name, part, getattr(read, name, None), is_vague or _is_field_vague(value.__class__, name))
+
+
 def _check_model(value: Any, read: Any) -> None:
     """Pydantic drops the fields of a subclass, and reads a union as its first member that fits."""
     written, other = (type(one).__pydantic_generic_metadata__["origin"] or type(one) for one in (value, read))
@@ -70,9 +85,6 @@ def _check_model(value: Any, read: Any) -> None:
         part, read_part = getattr(value, name, None), getattr(read, name, None)
         if field.exclude and not is_equal(part, read_part):
             lose(f"its field '{name}' has exclude=True, so it would be lost: use another model here")
-        # This hint does not promise a class.
-        if isinstance(part, tuple) and isinstance(read_part, list) and "Sequence[" in repr(field.annotation):
-            part = list(part)
         _check_part(name, part, read_part, _is_vague(field.annotation))
     check_kept(value.__pydantic_extra__, read.__pydantic_extra__, True)
     check_attributes(value, read)
@@ -101,10 +113,21 @@ def _classes_of(value: object) -> tuple[type, set[type]]:
     return type(value), set(map(type, value)) if isinstance(value, set | frozenset | dict) else set()
 
 
-def _is_vague(hint: Any) -> bool:
+@lru_cache(maxsize=1024)
+def _is_field_vague(cls: Any, name: str, outer: tuple[type, ...] = ()) -> bool:
+    try:
+        return _is_vague(field_hint(cls, name), (*outer, cls))
+    except TypeError:
+        return False
+
+
+def _is_vague(hint: Any, outer: tuple[type, ...] = ()) -> bool:
+    # The values of a TypedDict do not know their class, so one field decides for all.
+    if isinstance(hint, type) and hasattr(hint, "__required_keys__") and hint not in outer:
+        return any(_is_field_vague(hint, name, outer) for name in annotations_of(hint))
     members = [one for one in get_args(hint) if one is not NoneType]
     is_union = get_origin(hint) in (Union, UnionType) and len(members) > 1
-    return is_union or hint is Any or hint is object or any(map(_is_vague, members))
+    return is_union or hint in _WITHOUT_HINTS or any(_is_vague(one, outer) for one in members)
 
 
 def _lose_value(value: object, read: object) -> None:

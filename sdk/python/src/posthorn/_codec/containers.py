@@ -182,7 +182,7 @@ class Dictionary(Converter):
     def _encode_key(self, key: object) -> str:
         form = self._key.encode(key)
         if type(form) is not str and isinstance(form, Marked):
-            lose("a key would lose its type or its time zone: give the keys a hint, or make them strings")
+            lose("a key would lose its type, zone or fold: give the keys a hint, and pass times as key.astimezone(UTC)")
             form = unmarked(form)
         if isinstance(form, str):
             return form

@@ -1,13 +1,14 @@
 """Gives the values in Pydantic's models their time zones and types back. Pydantic itself reads only plain JSON."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime, time
-from typing import Any, cast
+from types import UnionType
+from typing import Any, Union, cast, get_args, get_origin
 
 from .converter import Converter, Mismatch
 from .losses import tolerating
-from .marks import Marked, marked
+from .marks import Marked, marked, name_in
 from .parts import is_dataclass_object, is_model, is_root_model, parts_of
 from .scalars import in_marked_zone, with_zone_mark
 from .trailer import tree_of, with_marks
@@ -19,23 +20,26 @@ class ModelMarks:
     def __init__(self, converter_of: Callable[[type, str], Converter | None]) -> None:
         self._converter_of = converter_of
 
-    def add(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
-        if converter:
+    def add(self, value: Any, data: Any, owner: object = None, field: Any = None) -> Any:
+        if converter := self._converter(owner, field):
             with suppress(Mismatch):
                 data = with_marks(data, tree_of(tolerating(converter.encode, value)))
         if isinstance(value, datetime | time):
             return data if isinstance(data, Marked) else with_zone_mark(value, data)
         if is_root_model(value):
-            return self.add(value.root, data, self._converter(value, "root"))
+            return self.add(value.root, data, value, "root")
         for name, part, key in places_of(value, data):
-            data[key] = self.add(part, data[key], self._converter(value, name))
+            data[key] = self.add(part, data[key], value, name)
+        if type(value) is tuple and isinstance(data, list) and _is_sequence(owner, field):
+            return marked(data, "~tuple")
         has_marks = any(isinstance(form, Marked) for _, form in parts_of(data))
         return marked(data, "") if has_marks and not isinstance(data, Marked) else data
 
-    def restore(self, value: Any, data: Any, converter: Converter | None = None) -> Any:
+    def restore(self, value: Any, data: Any, owner: object = None, field: Any = None) -> Any:
         """A part that a validator has converted stays as it is."""
         if not isinstance(data, Marked) or isinstance(value, set | frozenset):
             return value
+        converter = self._converter(owner, field)
         with suppress(Mismatch):
             if converter and type(value) is data.base and data in (value, tolerating(converter.encode, value)):
                 return converter.decode(data)
@@ -43,10 +47,11 @@ class ModelMarks:
             return in_marked_zone(value, data) if _has_offset_of(value, data) else value
         places = [("root", value.root, None)] if is_root_model(value) else places_of(value, data)
         for name, part, key in list(places):
-            restored = self.restore(part, data if key is None else cast(Any, data)[key], self._converter(value, name))
+            restored = self.restore(part, data if key is None else cast(Any, data)[key], value, name)
             if restored is not part:
                 value = _with_part(value, name, restored)
-        return value
+        is_tuple = type(value) is list and name_in(data) == "tuple" and _is_sequence(owner, field)
+        return tuple(value) if is_tuple else value
 
     def _converter(self, owner: object, name: Any) -> Converter | None:
         return self._converter_of(type(owner), name) if is_model(owner) else None
@@ -67,6 +72,13 @@ def places_of(value: Any, data: Any) -> Iterator[tuple[Any, Any, Any]]:
 def written_key(value: Any, name: str, data: dict[str, Any]) -> str:
     alias = type(value).model_fields[name].serialization_alias if is_model(value) else None
     return str(alias) if alias in data else name
+
+
+def _is_sequence(owner: Any, field: Any) -> bool:
+    """Pydantic keeps a tuple in such a field, but reads its JSON as a list."""
+    hint = type(owner).model_fields[field].annotation if is_model(owner) else None
+    members = get_args(hint) if get_origin(hint) in (Union, UnionType) else [hint]
+    return any((get_origin(member) or member) is Sequence for member in members)
 
 
 def _has_offset_of(value: datetime | time, data: Any) -> bool:

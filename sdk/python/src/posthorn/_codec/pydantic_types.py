@@ -17,7 +17,7 @@ from .losses import is_checking, lose, refuse, tolerating
 from .parts import all_parts, is_dataclass_object, is_model, is_root_model, parts_of
 from .pydantic_ignored import ignored_by_pydantic
 from .pydantic_marks import ModelMarks, places_of, written_key
-from .scalars import SCALARS, has_changing_zone
+from .scalars import SCALARS, needs_zone_mark
 from .text import dump_json, literal_of, literals
 from .unset_fields import MARK, Tree, fields_to_mark, fields_to_omit, mark_unset
 
@@ -108,7 +108,10 @@ class PydanticType(Converter):
             data = tolerating(partial(self._marks.add, value), data)
             check_kept(value, read := self._marks.restore(self._validate(data), data))
         if zone_count and _zone_count(read) < zone_count:
-            lose("a time would lose its zone: use a zoneinfo.ZoneInfo outside of sets, or pass value.astimezone(UTC)")
+            lose(
+                "a time would lose its zone or fold: "
+                "use a zoneinfo.ZoneInfo outside of sets and keys, or pass value.astimezone(UTC)"
+            )
         return data
 
     def _is_kept(self, value: Any, read: Any) -> bool:
@@ -189,7 +192,9 @@ def _pairs(value: Any, data: Any) -> Iterator[tuple[Any, Any]]:
 
 
 def _zone_count(value: object) -> int:
-    return sum(map(has_changing_zone, all_parts(value)))
+    parts = list(all_parts(value))
+    keys = (key for part in parts if isinstance(part, dict) for key in part)
+    return sum(map(needs_zone_mark, (*parts, *keys)))
 
 
 def _with_exact_forms(data: Any) -> Any:

@@ -50,8 +50,9 @@ class Scalar(Converter):
     def decode(self, data: Any) -> Any:
         if type(data) is self.exact:
             return data
-        if isinstance(data, self.exact):
-            return unmarked(data)
+        if self.exact is str and isinstance(data, str):
+            # It has a mark, or is a member of an enum in data that is read back without its text.
+            return str.__str__(data)
         raise self.mismatch(data)
 
     def schema(self, writer: SchemaWriter) -> Schema:
@@ -149,6 +150,9 @@ class Choice(Converter):
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"enum": list(self._forms.values())}
 
+    def overlaps(self, other: "Choice") -> bool:
+        return not self._values.keys().isdisjoint(other._values)
+
     def _find(self, table: dict[Any, Any], key: object) -> Any:
         try:
             return table[type(key), key]
@@ -181,16 +185,20 @@ def _bytes_converter(cls: type) -> Converter:
     return Converted(cls, "an array of bytes", list, parse, type="array", format="bytes", items=items)
 
 
-def has_changing_zone(value: object) -> bool:
-    """Returns true for a time whose zone is more than the offset that its text has."""
-    return isinstance(value, datetime | time) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
+def needs_zone_mark(value: object) -> bool:
+    """Returns true for a time whose zone is more than its offset, and for a local time in a repeated hour."""
+    if not isinstance(value, datetime | time):
+        return False
+    return bool(value.fold) if value.tzinfo is None else value.tzinfo.utcoffset(None) is None
 
 
 def with_zone_mark(value: datetime | time, data: Any) -> Any:
-    if not has_changing_zone(value):
+    if not needs_zone_mark(value):
         return data
+    cls = "time" if isinstance(value, time) else "datetime"
+    if value.tzinfo is None:
+        return marked(data, f"~{cls} local fold")
     if isinstance(zone := value.tzinfo, ZoneInfo) and zone.key in _zone_names():
-        cls = "time" if isinstance(value, time) else "datetime"
         return marked(data, f"~{cls} {zone.key}{' fold' if value.fold else ''}")
     lose("it would lose its time zone: use a zoneinfo.ZoneInfo with a name, or pass value.astimezone(UTC)")
     return data
@@ -199,6 +207,8 @@ def with_zone_mark(value: datetime | time, data: Any) -> Any:
 def in_marked_zone(value: datetime | time, data: object) -> datetime | time:
     """If the rules of the zone or the text have changed, the instant stays the same."""
     _, key, fold, *_ = *name_in(data).split(" "), "", ""
+    if key == "local":
+        return value.replace(fold=1) if fold and value.tzinfo is None else value
     if not key or (value.tzinfo is None) != isinstance(value, time):
         return value
     if key not in _zone_names():
@@ -224,7 +234,7 @@ def _write_timedelta(value: timedelta) -> float:
 def _moment_converter(cls: Any, format: str) -> Converter:
     def write(value: datetime | time) -> Any:
         text = cls.isoformat(value)
-        return text if value.tzinfo is None or value.tzinfo is UTC else with_zone_mark(value, text)
+        return text if value.tzinfo is UTC or (value.tzinfo is None and not value.fold) else with_zone_mark(value, text)
 
     def parse(data: Any) -> Any:
         return cls.fromisoformat(data) if type(data) is str else in_marked_zone(cls.fromisoformat(data), data)

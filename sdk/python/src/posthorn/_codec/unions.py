@@ -3,16 +3,17 @@
 from collections.abc import Callable, Iterable
 from datetime import date
 from decimal import Decimal
-from itertools import takewhile
+from functools import cached_property
 from typing import Any
 
-from .comparison import is_kept
+from .comparison import is_same
+from .containers import Array, Dictionary, FixedArray
 from .converter import Converter, Mismatch, Schema, SchemaWriter
 from .instances import Instance
-from .losses import Loss, is_checking, lose, refuse
+from .losses import Loss, is_checking, lose, refuse, tolerating
 from .marks import ARRAYS, Marked, base_of, marked, name_in
 from .records import Record
-from .scalars import NAMED_SCALARS
+from .scalars import NAMED_SCALARS, Choice
 
 _NAMED = ARRAYS | {name: converter.exact for name, converter in NAMED_SCALARS.items()}
 
@@ -52,6 +53,8 @@ class OneOf(Converter):
         member, data = self._first(members, value, lambda member: member.encode(value))
         if isinstance(member, Instance) and (closest := self._closest(data)).exact is not member.exact:
             raise Mismatch(f"{member.expected} would be read as {closest.expected}: give them a Literal field")
+        if (alike := self._alike[member]) and is_checking():
+            _check_choice(member, [one for one in members[members.index(member) :] if one in alike], value, data)
         reader = self._rival(member, data)
         if reader and type(value) is member.exact and type(value) in _NAMED.values():
             data = marked(data, f"~{name_in(data) or type(value).__name__}")
@@ -60,7 +63,7 @@ class OneOf(Converter):
             return data
         if reader.exact is not str and reader.decode(data) != value:
             raise Mismatch("it would be read as another member of its union: reorder them, or use separate fields")
-        if is_checking() and not (member.accepts(data) and is_kept(member.decode(data), reader.decode(data), True)):
+        if is_checking() and not (member.accepts(data) and is_same(member.decode(data), reader.decode(data))):
             lose(f"{type(value).__name__} would be read as another member of its union: use separate fields")
         return data
 
@@ -83,10 +86,20 @@ class OneOf(Converter):
     def schema(self, writer: SchemaWriter) -> Schema:
         return {"anyOf": [writer.of(member) for member in self._members]}
 
+    @cached_property
+    def _alike(self) -> dict[Converter, set[Converter]]:
+        """Is made late, because a record that contains this union has no fields yet when the union is compiled."""
+        return {one: {other for other in self._members if _are_alike(one, other)} for one in self._members}
+
     def _rival(self, member: Converter, data: Any) -> Converter | None:
         """Returns another member if that would read the data."""
-        earlier = takewhile(lambda other: other is not member, self._readers(data))
-        return next((other for other in earlier if other.accepts(data)), None)
+        for reader in self._readers(data):
+            if reader is member:
+                return None
+            if reader.accepts(data):
+                return reader
+        lose("it would be read as another member of its union, which rejects it: give them a Literal field")
+        return None
 
     def _readers(self, data: Any) -> list[Converter]:
         """Returns the members in the order in which they try to read the data."""
@@ -111,6 +124,31 @@ class OneOf(Converter):
             except Mismatch as mismatch:
                 mismatches.append(mismatch)
         raise max([self.mismatch(given), *mismatches], key=lambda one: (isinstance(one, Loss), len(one.path)))
+
+
+def _are_alike(one: Converter, other: Converter) -> bool:
+    """Returns true if both take lists, or both take dictionaries that no `Literal` field tells apart."""
+    if one is other or isinstance(one, Instance) or isinstance(other, Instance):
+        return False
+    if isinstance(one, Record) and isinstance(other, Record):
+        tags, other_tags = _tags_of(one), _tags_of(other)
+        return all(tag.overlaps(other_tags[name]) for name, tag in tags.items() if name in other_tags)
+    return any(isinstance(one, sort) and isinstance(other, sort) for sort in (Array | FixedArray, Dictionary | Record))
+
+
+def _tags_of(record: Record) -> dict[str, Choice]:
+    return {name: one for name, _, one, is_required in record.fields if is_required and isinstance(one, Choice)}
+
+
+def _check_choice(member: Converter, later: list[Converter], value: Any, data: Any) -> None:
+    """The member may have converted a value that is meant for a later one, as `list[float]` does with integers."""
+    for other in later:
+        try:
+            is_meant = is_same(value, other.decode(tolerating(other.encode, value)))
+        except Mismatch:
+            continue
+        if is_meant and not (member.accepts(data) and is_same(value, member.decode(data))):
+            lose("another member of its union would convert its parts: use one member, such as list[int | float]")
 
 
 def _exact_first(members: Iterable[Converter], cls: type | None) -> list[Converter]:
