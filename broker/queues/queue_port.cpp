@@ -9,6 +9,7 @@
 #include "broker/queues/writing/batch_encryption.hpp"
 #include "broker/queues/writing/merged_messages.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "persist/store/recent_actors.hpp"
 
 namespace posthorn {
 
@@ -158,16 +159,19 @@ void queue_port::create_actor() {
 }
 
 void queue_port::create_actor_with(write_batch batch) {
-  const std::lock_guard guard{reserved_mutex};
   const auto has_one_state = [](const std::shared_ptr<outgoing>& one) {
     return one && one->writes.states.size() == 1 && !one->writes.states.front().forget;
   };
-  if (has_one_state(first_write) && has_one_state(batch.with)) {
+  std::unique_lock held{reserved_mutex};
+  // A replica shows a large turn late, and a later message could be confirmed before its actor is visible.
+  if (has_one_state(first_write) && has_one_state(batch.with) &&
+      (!is_replicated() || is_small_turn(batch.with->writes))) {
     batch.with->writes.states.front().is_update = false;
     batch.with->creation = std::exchange(first_write, nullptr);
     is_in_store = true;  // The actor stays awake until its batch is answered.
-  } else if (first_write) {
-    write_first();
+  } else {
+    if (first_write) write_first();
+    held.unlock();
   }
   origin->journal.write(std::move(batch));
 }

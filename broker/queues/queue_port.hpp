@@ -132,10 +132,10 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // Writes the first state of a new durable actor, unless that has happened. Call it before anything is written
   // to the actor's mailbox.
   void create_actor();
-  // Writes the first batch of a new durable actor to the node's own journal. If the batch has a state, it replaces
+  // Writes the first batch of a new durable actor to its journal. If the batch has a state, it replaces
   // `first_write`, which it keeps in `outgoing::creation`.
   void create_actor_with(write_batch batch);
-  // The journal calls this if it has no room for such a batch, and retries the result before all later batches.
+  // The journal calls this if it has no room for such a batch, and writes the result before all later batches.
   [[nodiscard]] write_batch take_creation(outgoing& unwritten);
   // Messages have come for which sequences were reserved. By its actor.
   void take_reserved(const std::vector<loaded_message>& stored);

@@ -230,6 +230,9 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
     auto& one = waiting.what;
     const bool goes_back = is_full && one.from;
     if (goes_back && one.with && (one.with->writes.has_turn() || segment_growth_of(one) != 0)) {
+      // Later batches may have messages for a new actor, so its creation takes the place of its first turn.
+      if (one.with->creation)
+        writes.push_back(write_of(sent.emplace_back(sent_batch{one.from->take_creation(*one.with)}).what));
       one.from->post(journal_unwritten{std::move(one.batch)});
       continue;
     }

@@ -437,7 +437,7 @@ private:
   void expect_messages() {
     // A first write of its own would start a commit, and the first turn would wait for the next one.
     if (last_message_in_ == 0) is_creation_due_ = true;
-    if (is_creation_due_ && (records_ || writer_.is_writing())) create_now();
+    if (is_creation_due_ && writer_.is_writing()) create_now();
     last_message_in_ = batches_taken_ + 1;
   }
 

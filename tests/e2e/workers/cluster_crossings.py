@@ -3,7 +3,6 @@
 A *crossing* is a message between two nodes that the caller waits for. One caller makes one call at a time, so no frame is shared.
 
 - A commit of the shard is two crossings: to a follower, and back. Other frames of replication run beside these.
-- A new actor or run has one more commit, which creates it. It starts beside the worker's first task, and does not count as crossings.
 - Each frame with a request or a reply counts. The leader's confirm runs beside its reply, and does not count.
 - Each frame from the worker's home is two crossings, because it answers a frame of the leader. The leader's other frames to it get no answer.
 
@@ -61,23 +60,17 @@ def wait_for_new_samples(nodes: Any) -> None:
 
 @dataclasses.dataclass(frozen=True)
 class Cost:
-    new_actors: int
     turns: int
     discarded_turns: int
     commits: int
     frames: int
 
     @property
-    def commits_on_path(self) -> int:
-        """A creation may share the commit of a quick first turn."""
-        return max(self.commits - self.new_actors, min(self.commits, self.turns))
-
-    @property
     def crossings(self) -> int:
-        return (self.frames + 2 * self.commits_on_path) // CALL_COUNT
+        return (self.frames + 2 * self.commits) // CALL_COUNT
 
     def check(self, turns_per_call: int, crossings_max: int) -> None:
-        equal((self.turns, self.discarded_turns, self.commits_on_path // CALL_COUNT), (turns_per_call * CALL_COUNT, 0, turns_per_call), str(self))
+        equal((self.turns, self.discarded_turns, self.commits // CALL_COUNT), (turns_per_call * CALL_COUNT, 0, turns_per_call), str(self))
         require(self.crossings <= crossings_max, f"a call has {self.crossings} crossings: {self}")
 
 
@@ -121,12 +114,12 @@ class Shop:
         names = ("actor_turn_duration_seconds_count", "actor_turns_discarded_total", "store_commits_total")
         return *(total(self.leader, name) for name in names), sent
 
-    def cost_of(self, make_call: Callable[[], None], is_new_actor: bool = False) -> Cost:
+    def cost_of(self, make_call: Callable[[], None]) -> Cost:
         make_call()
         before = self._counters()
         for _ in range(CALL_COUNT):
             make_call()
-        cost = Cost(CALL_COUNT if is_new_actor else 0, *(late - early for late, early in zip(self._counters(), before)))
+        cost = Cost(*(late - early for late, early in zip(self._counters(), before)))
         self.t.note(f"{CALL_COUNT} times {make_call.__name__}: {cost.crossings} crossings each, {cost}")
         require(cost.frames >= 2 * CALL_COUNT and cost.commits >= CALL_COUNT, f"the counters miss requests, replies or commits: {cost}")
         return cost
@@ -136,16 +129,16 @@ def test_a_call_has_one_turn_and_four_crossings(t: Any) -> None:
     shop = Shop(t, worker_url_count=3)
     shop.cost_of(shop.add_over_http).check(1, CROSSINGS_PER_CALL)
     shop.cost_of(shop.add_by_client).check(1, CROSSINGS_PER_CALL)
-    shop.cost_of(shop.add_to_new_actor, is_new_actor=True).check(1, CROSSINGS_PER_CALL)
+    shop.cost_of(shop.add_to_new_actor).check(1, CROSSINGS_PER_CALL)
 
 
 def test_a_run_of_three_steps_has_four_turns_and_ten_crossings(t: Any) -> None:
     shop = Shop(t, worker_url_count=3)
     for make_call in (shop.run_over_http, shop.run_by_client):
-        shop.cost_of(make_call, is_new_actor=True).check(4, CROSSINGS_PER_RUN)
+        shop.cost_of(make_call).check(4, CROSSINGS_PER_RUN)
 
 
 def test_a_worker_of_another_node_exceeds_both_limits(t: Any) -> None:
     shop = Shop(t, worker_url_count=1)
-    for cost, limit in ((shop.cost_of(shop.add_over_http), CROSSINGS_PER_CALL), (shop.cost_of(shop.run_over_http, is_new_actor=True), CROSSINGS_PER_RUN)):
+    for cost, limit in ((shop.cost_of(shop.add_over_http), CROSSINGS_PER_CALL), (shop.cost_of(shop.run_over_http), CROSSINGS_PER_RUN)):
         require(cost.crossings > limit, f"the count misses the relay: {cost}")
