@@ -57,17 +57,18 @@ recovered_mailbox read_mailbox(queue_port& port, sequence used) {
   return found;
 }
 
-// The actor reads its messages on its own thread.
-std::unique_ptr<mailbox_logic> make_reading_actor(queue_port& port, const backoff& pause,
+// The actor reads its messages on its own thread. The store has nothing under the id of a new one.
+std::unique_ptr<mailbox_logic> make_reading_actor(queue_port& port, bool is_new, const backoff& pause,
                                                   std::unique_ptr<message_handler> handler,
                                                   handler_maker make_handler) {
   auto used = sequence{port.last_sequence};
-  if (port.lead) used = std::max(used, read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
+  if (port.lead && !is_new)
+    used = std::max(used, read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
   port.last_sequence = used.value;
   const auto kept = std::make_shared<std::unique_ptr<message_handler>>(std::move(handler));
-  return within_lead(port, [&port, pause, used, kept, make = std::move(make_handler)] {
-    return make_actor_logic(port, read_mailbox(port, used), pause, *kept ? std::move(*kept) : make(port),
-                            make);
+  return within_lead(port, [&port, is_new, pause, used, kept, make = std::move(make_handler)] {
+    return make_actor_logic(port, is_new ? recovered_mailbox{.used = used} : read_mailbox(port, used), pause,
+                            *kept ? std::move(*kept) : make(port), make);
   });
 }
 
@@ -110,9 +111,10 @@ std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, act
   auto handler = make_handler(*port);
   const auto size = actor_scheduler::size_with_state(handler->state_size());
   const auto& pause = spec.supervision.back_off;
-  port->state = spec.lead || slept != nullptr
-                    ? make_reading_actor(*port, pause, std::move(handler), std::move(make_handler))
-                    : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
+  port->state =
+      spec.lead || slept != nullptr
+          ? make_reading_actor(*port, spec.is_new, pause, std::move(handler), std::move(make_handler))
+          : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
   auto supervision = spec.supervision;
   supervision.back_off = {};
   const auto id_in_kind = port->path.substr(port->path.rfind('/') + 1);

@@ -14,7 +14,7 @@ struct actor_mailbox_spec {
   child_spec supervision;
   bool durable = true;
   runs what = runs::own_code;
-  // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
+  // With a lead, the actor reads its messages itself unless it is new, and only `recovered.used` counts.
   std::shared_ptr<journal> lead{};
   bool is_new = false;                                // see `queue_port::is_new`
   std::shared_ptr<const mailbox_rules> kind_rules{};  // replaces `rules` unless it is null
