@@ -36,6 +36,11 @@ constexpr std::size_t encoded_early_min = std::size_t{64} << 10U;
 // A batch that may linger waits this long for another one, with which it shares a round of replication.
 constexpr std::chrono::milliseconds batch_linger_time{10};
 
+// Larger batches gain little from sharing a frame.
+constexpr std::size_t paced_size_max = std::size_t{64} << 10U;
+
+bool is_from_actor(const write_batch& batch) noexcept { return batch.from && !batch.from->path.empty(); }
+
 mailbox_write write_of(write_batch& batch) noexcept {
   return {batch.mailbox, &batch.batch, batch.with ? &batch.with->writes : nullptr};
 }
@@ -54,7 +59,7 @@ bool is_read_from_tables(const atomic_writes& writes) noexcept {
 
 // Whoever has the confirm of a new actor's first message finds that actor by its name. Its first state may be in an earlier batch.
 bool is_of_new_actor(const write_batch& batch) {
-  if (!batch.from || batch.from->path.empty()) return false;
+  if (!is_from_actor(batch)) return false;
   const std::lock_guard guard{batch.from->reserved_mutex};
   return !batch.from->is_in_store;
 }
@@ -197,10 +202,33 @@ result<recovered_mailbox> leader_journal::survey(mailbox_id mailbox, recovered_m
   return is_over_ ? std::move(empty) : std::move(read);
 }
 
-void leader_journal::submit_waiting() {
+// The caller holds the mutex.
+bool leader_journal::has_only_small_turns() const {
+  std::size_t size = 0;
+  for (const auto& one : waiting_) {
+    size += one.size;
+    if (size > paced_size_max || !is_from_actor(one.what)) return false;
+  }
+  return !waiting_.empty() && dropped_.empty();
+}
+
+bool leader_journal::has_turns(const std::vector<sent_batch>& change) {
+  return std::ranges::any_of(change, is_from_actor, &sent_batch::what);
+}
+
+void leader_journal::await_other_groups() {
+  if (std::exchange(awaits_pacer_, true)) return;
+  pacer_.wait([self = shared_from_this()] {
+    self->awaits_pacer_ = false;
+    self->submit_waiting(/*may_wait=*/false);
+  });
+}
+
+void leader_journal::submit_waiting(bool may_wait) {
   while (!is_over_ && under_way_.size() < (travels_alone_ ? 1 : under_way_max) &&
          with_.groups.can_submit(group_)) {
     std::unique_lock held{mutex_};
+    if (may_wait && pacer_.is_crowded() && has_only_small_turns()) return await_other_groups();
     std::vector<waiting_batch> batches;
     batches.reserve(waiting_.size());
     // Drops go first and alone: a change drops last, and an outbox may have been used again.
@@ -266,7 +294,7 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   const auto is_of_outbox = [](const mailbox_write& one) { return is_outbox_for_actors(one.mailbox); };
   travels_alone_ = change.size() < lone_change_size_max &&
                    std::count_if(writes.begin(), writes.end(), is_of_outbox) >= busy_outbox_count;
-  under_way_.push_back(std::move(sent));
+  if (has_turns(under_way_.emplace_back(std::move(sent)))) pacer_.on_submitted();
   with_.groups.submit(group_, std::move(change));
 }
 
@@ -283,6 +311,7 @@ atomic_writes leader_journal::next_stamp() {
 void leader_journal::on_committed() {
   auto committed = std::move(under_way_.front());
   under_way_.pop_front();
+  if (has_turns(committed)) pacer_.on_committed();
   with_.node.counters.commits->inc();
   std::vector<sent_batch> later;
   {
@@ -329,7 +358,9 @@ void leader_journal::answer(sent_batch& sent) const {
 }
 
 void leader_journal::end() {
-  under_way_.clear();
+  for (const auto& change : std::exchange(under_way_, {})) {
+    if (has_turns(change)) pacer_.on_abandoned();
+  }
   unreadable_.clear();
   std::deque<waiting_batch> unwritten;
   std::vector<std::function<void()>> unanswered;

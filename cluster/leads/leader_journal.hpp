@@ -8,6 +8,7 @@
 
 #include "broker/node_context.hpp"
 #include "cluster/groups/journal_groups.hpp"
+#include "cluster/leads/change_pacer.hpp"
 
 #include <deque>
 #include <memory>
@@ -24,7 +25,8 @@ public:
     journal_groups& groups;
     replica_store& replicas;
   };
-  leader_journal(const parts& with, group_id group) : with_{with}, group_{group} {}
+  leader_journal(const parts& with, change_pacer& pacer, group_id group)
+      : with_{with}, pacer_{pacer}, group_{group} {}
 
   [[nodiscard]] group_id group() const noexcept override { return group_; }
   void write(write_batch batch) override;
@@ -40,7 +42,8 @@ public:
 
   // Erases the mailbox with all of its content. Thread-safe.
   void drop(mailbox_id mailbox);
-  void submit_waiting();
+  // With `may_wait`, small batches of actors may wait for the changes of other groups.
+  void submit_waiting(bool may_wait = true);
   void on_committed();
   // Calls the functions that wait in `when_leading`, if the lease is valid.
   void check_lease();
@@ -60,6 +63,9 @@ private:
 
   void submit_soon(std::unique_lock<std::mutex> held);
   void linger();
+  [[nodiscard]] bool has_only_small_turns() const;
+  void await_other_groups();
+  [[nodiscard]] static bool has_turns(const std::vector<sent_batch>& change);
   void submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped);
   [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
                                       std::span<const mailbox_id> dropped) const;
@@ -68,11 +74,13 @@ private:
   void end_if_damaged() const;
 
   const parts with_;
+  change_pacer& pacer_;
   const group_id group_;
   std::deque<std::vector<sent_batch>> under_way_;
   std::uint64_t stamped_count_ =
       0;                        // The group's last stamp covers this many of those that the node has heard.
   bool travels_alone_ = false;  // No change follows the last one until that is committed.
+  bool awaits_pacer_ = false;
   // Committed batches that are not yet readable in the store. They hold ports, which must be released when
   // the leadership ends, before the broker is destroyed.
   std::deque<std::vector<sent_batch>> unreadable_;
@@ -83,8 +91,8 @@ private:
   std::deque<waiting_batch> waiting_;
   std::vector<mailbox_id> dropped_;
   std::vector<std::function<void()>> awaiting_lease_;
-  bool is_due_ = false;                       // `submit_waiting` is posted, or follows the next commit
-  bool is_lingering_ = false;                 // a timer will call `submit_waiting`
+  bool is_due_ = false;        // `submit_waiting` is posted, or follows the next commit or the pacer
+  bool is_lingering_ = false;  // a timer will call `submit_waiting`
   mutable std::atomic<bool> is_over_{false};  // a read that finds damage sets it, too
 };
 

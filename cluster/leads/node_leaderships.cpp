@@ -43,6 +43,12 @@ void let_work(queue_port& proxy, const std::shared_ptr<queue_port>& led, std::sh
   }
 }
 
+change_pacer::scheduler scheduler_on(links& network) {
+  return [&network](std::chrono::milliseconds delay, change_pacer::work work) {
+    delay.count() == 0 ? network.post(std::move(work)) : network.after(delay, std::move(work));
+  };
+}
+
 // The actor may read its messages until it has heard of its removal, so they are erased only then.
 template <class Erase>
 void remove_then(const std::shared_ptr<queue_port>& port, Erase erase) {
@@ -53,7 +59,7 @@ void remove_then(const std::shared_ptr<queue_port>& port, Erase erase) {
 
 node_leaderships::node_leaderships(const leader_journal::parts& with, const shared_schema& schema,
                                    address_registry& addresses, const recovered_store& recovered)
-    : with_{with}, schema_{schema}, addresses_{addresses} {
+    : with_{with}, schema_{schema}, addresses_{addresses}, pacer_{scheduler_on(with.network)} {
   for (const auto& [id, content] : recovered.mailboxes) {
     if (is_between_journals(id)) recovered_outboxes_.emplace(id, content);
   }
@@ -86,7 +92,7 @@ void node_leaderships::detach() {
 // --- a lead's life ------------------------------------------------------------------------------------------------
 
 void node_leaderships::on_won(group_id group, std::uint64_t epoch) {
-  const auto made = std::make_shared<leader_journal>(with_, group);
+  const auto made = std::make_shared<leader_journal>(with_, pacer_, group);
   {
     const std::lock_guard guard{mutex_};
     leads_.emplace(group, lead{made, {with_.node, made, unused_by(epoch)}});

@@ -94,6 +94,7 @@ private:
   const leader_journal::parts with_;
   const shared_schema& schema_;
   address_registry& addresses_;
+  change_pacer pacer_;
   std::vector<listener> listeners_;
   std::set<group_id> kept_closed_;
 
