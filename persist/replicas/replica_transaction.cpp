@@ -6,19 +6,16 @@
 #include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
-#include <unordered_map>
 
 namespace posthorn {
 
 result<void> replica_transaction::write(const group_extract& content) {
-  // A busy actor has many turns in one flush. Those that write nothing but a state are superseded by the last.
-  std::unordered_map<std::string_view, const atomic_writes*> last_states;
+  const replaced_records replaced{content.turns};
+  path_set members;
+  members.reserve(content.turns.size());
   for (const auto& turn : content.turns) {
-    if (turn->has_only_one_state()) last_states[turn->states.front().now.path] = turn.get();
-  }
-  for (const auto& turn : content.turns) {
-    if (turn->has_only_one_state() && last_states[turn->states.front().now.path] != turn.get()) continue;
-    if (auto r = write_turn(content.group, *turn); !r) return r;
+    if (auto r = write_members(content.group, *turn, members); !r) return r;
+    if (auto r = tables_.actors.overwrite(txn_, *turn, replaced); !r) return r;
   }
   for (const auto& one : content.mailboxes) {
     if (auto r = write_mailbox(content.group, one); !r) return r;
@@ -30,31 +27,34 @@ result<void> replica_transaction::write_index(group_id group, std::uint64_t inde
   return put_group_index(txn_, tables_, group, index);
 }
 
-result<void> replica_transaction::write_turn(group_id group, const atomic_writes& turn) {
+result<void> replica_transaction::write_members(group_id group, const atomic_writes& turn, path_set& added) {
   const auto key = [group](std::string_view path) { return key_under(group.value, replica_key::path, path); };
-  std::vector<std::string_view> paths;
   for (const auto& one : turn.states) {
     if (auto r = claim_mailbox(one.now.mailbox); !r) return r;
-    if (auto r = one.forget ? claim_actor(group, one.now.path) : result<void>{}; !r) return r;
-    if (!one.forget) {
-      paths.push_back(one.now.path);
-    } else if (auto r = txn_.erase(tables_.group_members, as_key(key(one.now.path))); !r) {
-      return r;
-    }
+    if (!one.forget) continue;
+    if (auto r = claim_actor(group, one.now.path); !r) return r;
+    if (auto r = txn_.erase(tables_.group_members, as_key(key(one.now.path))); !r) return r;
+    added.erase(one.now.path);
+  }
+  std::vector<std::string_view> paths;
+  const auto add = [&](std::string_view path) {
+    if (added.insert(path).second) paths.push_back(path);
+  };
+  for (const auto& one : turn.states) {
+    if (!one.forget) add(one.now.path);
   }
   for (const auto& one : turn.timers) {
-    if (!one.cancel) paths.push_back(one.timer.path);
+    if (!one.cancel) add(one.timer.path);
   }
-  for (const auto& one : turn.events) paths.push_back(one.path);
+  for (const auto& one : turn.events) add(one.path);
   for (const auto& one : turn.entries) {
-    if (one.what == entry_write::action::put) paths.push_back(one.path);
+    if (one.what == entry_write::action::put) add(one.path);
   }
-  paths.erase(std::unique(paths.begin(), paths.end()), paths.end());
   for (const auto path : paths) {
     if (auto r = claim_actor(group, path); !r) return r;
     if (auto r = add_member(key(path)); !r) return r;
   }
-  return tables_.actors.overwrite(txn_, turn);
+  return {};
 }
 
 result<void> replica_transaction::write_mailbox(group_id group, const mailbox_extract& one) {

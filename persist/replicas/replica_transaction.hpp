@@ -10,6 +10,8 @@
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/replica_tables.hpp"
 
+#include <unordered_set>
+
 namespace posthorn {
 
 class replica_transaction {
@@ -55,7 +57,10 @@ public:
   result<void> dissolve();
 
 private:
-  result<void> write_turn(group_id group, const atomic_writes& turn);
+  using path_set = std::unordered_set<std::string_view>;
+
+  // Adds the turn's actors to the group, or removes them. `added` has those that earlier turns have added.
+  result<void> write_members(group_id group, const atomic_writes& turn, path_set& added);
   result<void> write_mailbox(group_id group, const mailbox_extract& one);
   result<void> write_messages(const mailbox_extract& one);
   result<void> write_block(cursor& messages, mailbox_id mailbox, std::span<const unwritten_message> block);

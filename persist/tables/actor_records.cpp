@@ -60,14 +60,6 @@ std::size_t actor_state::footprint() const noexcept {
   return size;
 }
 
-bool atomic_writes::has_only_one_state() const noexcept {
-  // A larger state would soon fill the memory in which states wait.
-  constexpr std::size_t state_size_max = std::size_t{64} << 10U;
-  return states.size() == 1 && !states.front().forget && states.front().now.life == actor_life::living &&
-         states.front().now.footprint() <= state_size_max && timers.empty() && events.empty() &&
-         prune_events.empty() && uses.empty() && entries.empty();
-}
-
 result<void> check_actor_path(std::string_view path) {
   if (path.empty()) return refused("an actor's path is empty");
   if (path.size() > actor_path_size_max) {

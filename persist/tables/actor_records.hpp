@@ -186,8 +186,6 @@ struct atomic_writes {
   [[nodiscard]] bool changes_actors() const noexcept {
     return has_turn() || !timers.empty() || !prune_events.empty() || !uses.empty();
   }
-  // Returns true if it writes one small state of a living actor, and no other data of actors.
-  [[nodiscard]] bool has_only_one_state() const noexcept;
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);

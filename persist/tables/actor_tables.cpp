@@ -176,20 +176,21 @@ result<void> actor_tables::write(write_transaction& txn, const atomic_writes& wr
     if (s.forget) continue;
     if (auto r = put_state(txn, s.now); !r) return r;
   }
-  if (auto r = write_timers_and_events(txn, writes); !r) return r;
+  if (auto r = write_timers_and_events(txn, writes, {}); !r) return r;
   for (const auto& u : writes.uses) {
     if (auto r = put_use(txn, u); !r) return r;
   }
   return {};
 }
 
-result<void> actor_tables::overwrite(write_transaction& txn, const atomic_writes& writes) const {
+result<void> actor_tables::overwrite(write_transaction& txn, const atomic_writes& writes,
+                                     const replaced_records& skipped) const {
   for (const auto& s : writes.states) {
     if (!s.forget) continue;
     if (auto r = erase(txn, s.now.path); !r) return r;
   }
   for (const auto& s : writes.states) {
-    if (s.forget) continue;
+    if (s.forget || skipped.contains(s)) continue;
     const auto holder = path_of(txn.handle(), s.now.mailbox);
     if (!holder) return holder.error();
     if (*holder != s.now.path) {
@@ -201,7 +202,7 @@ result<void> actor_tables::overwrite(write_transaction& txn, const atomic_writes
   for (const auto& u : writes.uses) {
     if (auto r = put_use(txn, u); !r && r.error().code != errc::refused) return r;
   }
-  return write_timers_and_events(txn, writes);
+  return write_timers_and_events(txn, writes, skipped);
 }
 
 result<void> actor_tables::erase(write_transaction& txn, std::string_view path, std::uint64_t first,
@@ -226,15 +227,17 @@ result<void> actor_tables::erase_state(write_transaction& txn, std::string_view 
   return txn.erase(state_, as_key(path));
 }
 
-result<void> actor_tables::write_timers_and_events(write_transaction& txn,
-                                                   const atomic_writes& writes) const {
+result<void> actor_tables::write_timers_and_events(write_transaction& txn, const atomic_writes& writes,
+                                                   const replaced_records& skipped) const {
   for (const auto& t : writes.timers) {
+    if (skipped.contains(t)) continue;
     const auto done = !t.cancel              ? set_timer(txn, t.timer)
                       : t.timer.name.empty() ? cancel_timers(txn, t.timer.path)
                                              : cancel_timer(txn, t.timer.path, t.timer.name);
     if (!done) return done;
   }
   for (const auto& e : writes.entries) {
+    if (skipped.contains(e)) continue;
     if (auto r = entries_.write(txn, e); !r) return r;
   }
   for (const auto& e : writes.events) {

@@ -9,6 +9,7 @@
 #include "persist/lmdb/transaction.hpp"
 #include "persist/tables/actor_records.hpp"
 #include "persist/tables/entry_tables.hpp"
+#include "persist/tables/replaced_records.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -56,7 +57,8 @@ public:
   // Writes everything but the transfers, and erases no messages of forgotten actors. `writes` was checked.
   result<void> write(write_transaction& txn, const atomic_writes& writes) const;
   // Does the same for a replica, whose tables may be newer than `writes`: nothing is refused, and the last write counts.
-  result<void> overwrite(write_transaction& txn, const atomic_writes& writes) const;
+  result<void> overwrite(write_transaction& txn, const atomic_writes& writes,
+                         const replaced_records& skipped = {}) const;
   // Erases the actor's events from `first` to `last`. If `first` is 0, its state, timers and entries go, too.
   result<void> erase(write_transaction& txn, std::string_view path, std::uint64_t first = 0,
                      std::uint64_t last = UINT64_MAX) const;
@@ -103,7 +105,8 @@ private:
   [[nodiscard]] result<std::optional<mailbox_owner>> owner_of(MDB_txn* txn, mailbox_id mailbox) const;
   result<void> claim_mailbox(write_transaction& txn, const actor_state& now) const;
   result<void> forget(write_transaction& txn, const actor_state& gone) const;
-  result<void> write_timers_and_events(write_transaction& txn, const atomic_writes& writes) const;
+  result<void> write_timers_and_events(write_transaction& txn, const atomic_writes& writes,
+                                       const replaced_records& skipped) const;
   result<void> erase_state(write_transaction& txn, std::string_view path) const;
 
   table_id actors_ = 0, state_ = 0, timers_ = 0, timer_names_ = 0, history_ = 0;

@@ -189,6 +189,47 @@ TEST_CASE("a replica shows an actor's latest state before and after it is writte
   CHECK(b.verified().clean());
 }
 
+TEST_CASE("a flush writes only the last version of a state, a timer and an entry", "[replicas]") {
+  replica_bench b;
+  std::vector<std::shared_ptr<const atomic_writes>> turns;
+  for (std::uint8_t number = 1; number <= 3; ++number) {
+    auto turn = turn_number(number);
+    turn.timers.push_back({{path, "timer", number, 0, nullptr}, number == 3});
+    turn.entries.push_back({path, {"icolour", {std::byte{number}}}});
+    if (number == 2) turn.uses.push_back({path, own, {99}});
+    b.carry_out(change_of(own, {}, turn));
+    turns.push_back(std::make_shared<const atomic_writes>(std::move(turn)));
+  }
+  const replaced_records replaced{turns};
+  for (const auto& turn : turns) {
+    CHECK(replaced.contains(turn->states.front()) == (turn == turns.front()));
+    CHECK(replaced.contains(turn->timers.front()) == (turn != turns.back()));
+    CHECK(replaced.contains(turn->entries.front()) == (turn != turns.back()));
+  }
+  b.flush();
+  auto expected = state_after(3);
+  expected.used = {99};
+  CHECK(b.s->read_state(path).value() == expected);
+  CHECK_FALSE(b.s->has_timer(path, "timer").value());
+  CHECK(b.s->read_entries({path}).value() == std::vector<actor_entry>{{"icolour", {std::byte{3}}}});
+  CHECK(b.verified().clean());
+}
+
+TEST_CASE("an actor that one flush removes and creates again stays in its group", "[replicas]") {
+  replica_bench b, direct;
+  auto removal = turn_number(1), again = turn_number(1);
+  removal.states.front().forget = true;
+  again.states.front().now.mailbox = {9};
+  for (const auto& turn : {turn_number(1), removal, again}) {
+    b.carry_out(change_of(own, {}, turn));
+    direct.carry_out(change_of(own, {}, turn));
+    direct.flush();
+  }
+  CHECK(b.digest() == direct.digest());
+  CHECK(b.s->read_state(path).value() == again.states.front().now);
+  CHECK(b.verified().clean());
+}
+
 TEST_CASE("a replica shows a large turn once it is written", "[replicas]") {
   replica_bench b;
   b.carry_out(change_of(own, {}, turn_number(1)));
