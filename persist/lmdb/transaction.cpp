@@ -116,6 +116,15 @@ result<void> write_transaction::put(table_id table, std::span<const std::byte> k
   return check_lmdb(mdb_put(txn_, table, &k, &v, 0), "writing a record");
 }
 
+result<void> write_transaction::put_if_absent(table_id table, std::span<const std::byte> key,
+                                              std::span<const std::byte> value) {
+  auto k = as_val(key);
+  auto v = as_val(value);
+  const int answer = mdb_put(txn_, table, &k, &v, MDB_NOOVERWRITE);
+  if (answer == MDB_KEYEXIST) return {};
+  return check_lmdb(answer, "writing a record");
+}
+
 result<std::span<std::byte>> write_transaction::reserve(table_id table, std::span<const std::byte> key,
                                                         std::size_t size) {
   auto k = as_val(key);

@@ -1,11 +1,13 @@
 #include "persist/replicas/replica_transaction.hpp"
 
 #include "mailbox/message/encrypted_envelope.hpp"
+#include "persist/lmdb/record.hpp"
 #include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace posthorn {
 
@@ -229,11 +231,10 @@ result<void> replica_transaction::write_standing(group_id group, mailbox_id mail
   return *last != sequence{} ? add_member(listed) : txn_.erase(tables_.group_members, as_key(listed));
 }
 
-// It looks first, because a write copies the page even if nothing changes.
 result<void> replica_transaction::add_member(const std::string& key) {
-  const auto found = find(txn_.handle(), tables_.group_members, as_key(key));
-  if (!found) return found.error();
-  return *found ? result<void>{} : put_replica_record(txn_, tables_.group_members, key, {});
+  std::array<std::byte, record::header_size> row{};
+  seal_record(row, 0, seed_of_key(as_key(key)));
+  return txn_.put_if_absent(tables_.group_members, as_key(key), row);
 }
 
 result<void> replica_transaction::erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range) {

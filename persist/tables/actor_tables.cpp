@@ -191,13 +191,8 @@ result<void> actor_tables::overwrite(write_transaction& txn, const atomic_writes
   }
   for (const auto& s : writes.states) {
     if (s.forget || skipped.contains(s)) continue;
-    const auto holder = path_of(txn.handle(), s.now.mailbox);
-    if (!holder) return holder.error();
-    if (*holder != s.now.path) {
-      if (auto r = *holder ? erase_state(txn, **holder) : result<void>{}; !r) return r;
-      if (auto r = erase_state(txn, s.now.path); !r) return r;
-    }
-    if (auto r = put_state(txn, s.now); !r) return r;
+    if (auto r = take_mailbox(txn, s.now); !r) return r;
+    if (auto r = put_state_record(txn, s.now); !r) return r;
   }
   for (const auto& u : writes.uses) {
     if (auto r = put_use(txn, u); !r && r.error().code != errc::refused) return r;
@@ -250,8 +245,12 @@ result<void> actor_tables::write_timers_and_events(write_transaction& txn, const
 }
 
 result<void> actor_tables::put_state(write_transaction& txn, const actor_state& now) const {
-  expects(!now.path.empty() && now.mailbox != mailbox_id{}, "a state has a path and a mailbox");
   if (auto r = claim_mailbox(txn, now); !r) return r;
+  return put_state_record(txn, now);
+}
+
+result<void> actor_tables::put_state_record(write_transaction& txn, const actor_state& now) const {
+  expects(!now.path.empty() && now.mailbox != mailbox_id{}, "a state has a path and a mailbox");
   std::size_t size = now.state.size();
   for (const auto& question : now.questions) size += question.size() + 16;
   return put_flat<wire::StateRecord>(
@@ -285,6 +284,18 @@ result<void> actor_tables::claim_mailbox(write_transaction& txn, const actor_sta
     return refused("actor " + now.path + " has mailbox " + std::to_string((*before)->mailbox.value) +
                    " and cannot get mailbox " + std::to_string(now.mailbox.value));
   }
+  return put_plain(txn, actors_, id_key{now.mailbox.value}, as_key(now.path));
+}
+
+// Unlike `claim_mailbox`, it erases any state that has the mailbox or the path, but not both.
+result<void> actor_tables::take_mailbox(write_transaction& txn, const actor_state& now) const {
+  const auto holder = path_of(txn.handle(), now.mailbox);
+  if (!holder) return holder.error();
+  if (*holder == now.path) return {};
+  if (auto r = *holder ? erase_state(txn, **holder) : result<void>{}; !r) return r;
+  if (auto r = erase_state(txn, now.path); !r) return r;
+  // If the tables contradict each other, the former holder still has the mailbox.
+  if (*holder) return claim_mailbox(txn, now);
   return put_plain(txn, actors_, id_key{now.mailbox.value}, as_key(now.path));
 }
 

@@ -104,6 +104,8 @@ public:
 private:
   [[nodiscard]] result<std::optional<mailbox_owner>> owner_of(MDB_txn* txn, mailbox_id mailbox) const;
   result<void> claim_mailbox(write_transaction& txn, const actor_state& now) const;
+  result<void> take_mailbox(write_transaction& txn, const actor_state& now) const;
+  result<void> put_state_record(write_transaction& txn, const actor_state& now) const;
   result<void> forget(write_transaction& txn, const actor_state& gone) const;
   result<void> write_timers_and_events(write_transaction& txn, const atomic_writes& writes,
                                        const replaced_records& skipped) const;
