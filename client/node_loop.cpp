@@ -28,7 +28,7 @@ std::string default_process_name() {
 }  // namespace
 
 result<void> node_loop::stay_connected(const std::vector<node_url>& urls, std::string_view action) {
-  constexpr auto retry_min = 25ms, retry_max = 1000ms;
+  const auto retry_min = 25ms, retry_max = is_optional_ ? 30'000ms : 1000ms;
   auto delay = 0ms;
   for (auto attempt = first_attempt_of(settings_); !must_stop(); ++attempt) {
     const auto& url = urls[attempt % urls.size()];
@@ -86,11 +86,13 @@ void node_loop::renew_token(node_connection& node) {
 }
 
 void node_loop::log(const std::string& text) const {
+  if (is_optional_) return;
   if (settings_.log) return call_guarded("log", settings_.log, text);
   (void)std::fputs(("posthorn: " + text + '\n').c_str(), stderr);
 }
 
 void node_loop::warn(const std::string& text) const {
+  if (is_optional_) return;
   settings_.warn ? call_guarded("warn", settings_.warn, text) : log(text);
 }
 

@@ -22,9 +22,10 @@ public:
 protected:
   using clock = node_connection::clock;
 
-  // Both arguments outlive the loop. `ended_by` may be null.
-  node_loop(const worker_settings& settings, const interruption* ended_by)
-      : settings_{settings}, ended_by_{ended_by} {}
+  // The first two arguments outlive the loop. `ended_by` may be null. A loop that `is_optional` logs nothing, retries
+  // less often, and assumes that another loop has already logged in with these settings.
+  node_loop(const worker_settings& settings, const interruption* ended_by, bool is_optional = false)
+      : settings_{settings}, ended_by_{ended_by}, is_optional_{is_optional}, was_welcomed_{is_optional} {}
   virtual ~node_loop() = default;
 
   [[nodiscard]] virtual bool must_stop() const = 0;
@@ -51,9 +52,10 @@ private:
   [[nodiscard]] result<void> connect(const node_url& url, std::size_t first_address);
 
   const interruption* const ended_by_;
+  const bool is_optional_;
   worker_token token_{[this](const std::string& text) { warn(text); }};
   std::map<std::string, std::string> failures_;  // since the last welcome, so that each is logged once
-  bool was_welcomed_ = false;
+  bool was_welcomed_;
 };
 
 }  // namespace posthorn::workers

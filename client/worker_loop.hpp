@@ -1,6 +1,7 @@
-// Keeps a C++ worker connected to one of its nodes, until it has to stop.
+// Keeps a C++ worker connected to one of its nodes, until it has to stop. In a cluster, it also opens a direct
+// connection to each other node (docs/internals/worker-protocol.md).
 //
-// Threads   blocks its thread, which must block SIGPIPE.
+// Threads   blocks its thread, which must block SIGPIPE. Each direct connection has its own thread.
 // Errors    `refused` for a bad setting, and if a node refuses the service or the login. A token that rotates may be
 //           refused after the first login.
 #pragma once

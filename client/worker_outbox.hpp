@@ -6,6 +6,8 @@
 
 #include "durable/workers/protocol/frame.hpp"
 
+#include <atomic>
+#include <chrono>
 #include <mutex>
 
 namespace posthorn::workers {
@@ -25,6 +27,11 @@ public:
   [[nodiscard]] int wake_descriptor() const noexcept { return wake_; }
   // If the caller `returns_soon`, only `flush` wakes it, so that many results share a frame.
   [[nodiscard]] std::vector<std::string> take(bool returns_soon);
+
+  // No task of this connection starts from this time on, until it is moved. A process that was frozen may run any
+  // thread first.
+  std::atomic<std::chrono::steady_clock::time_point> start_deadline =
+      std::chrono::steady_clock::time_point::max();
 
 private:
   const int wake_;

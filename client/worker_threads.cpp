@@ -4,6 +4,7 @@
 #include "durable/workers/protocol/binary_text.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -62,6 +63,8 @@ public:
     if (!has_ended_) send({boost::json::object{{"t", "end"}}}, /*is_last=*/true);
   }
   void flush() { outbox_->flush(); }
+  [[nodiscard]] bool is_of(const worker_outbox* connection) const { return outbox_.get() == connection; }
+  [[nodiscard]] bool may_start(clock::time_point now) const { return now < outbox_->start_deadline.load(); }
 
   // Sends the result in place of the code, which keeps its credit until it ends. Returns false if it has ended.
   bool send_hung(std::chrono::milliseconds timeout) {
@@ -101,8 +104,8 @@ private:
     std::unique_lock held{owner_.mutex_};
     for (auto heartbeat_at = clock::now(); !aborted_at; changed_.wait_for(held, poll_interval)) {
       const auto now = clock::now();
-      has_slot_ = std::cmp_less(std::ranges::count_if(owner_.running_, is_rival), limit->second) &&
-                  now < owner_.start_deadline_.load();
+      has_slot_ =
+          std::cmp_less(std::ranges::count_if(owner_.running_, is_rival), limit->second) && may_start(now);
       if (has_slot_) return;
       if (heartbeat_interval.count() == 0 || now < heartbeat_at) continue;
       heartbeat_at = now + heartbeat_interval;
@@ -200,12 +203,17 @@ std::vector<std::string> worker_threads::stop_hung_runs(clock::time_point now) {
   return out;
 }
 
-void worker_threads::abort_all() {
+void worker_threads::abort_all(const worker_outbox* of) {
+  const auto is_affected = [of](const task_ptr& one) { return of == nullptr || one->is_of(of); };
+  std::vector<task_ptr> affected;
   std::unique_lock held{mutex_};
-  const auto all = std::exchange(granted_, {});
-  queued_.clear();
+  for (const auto& [grant, one] : granted_) {
+    if (is_affected(one)) affected.push_back(one);
+  }
+  std::erase_if(granted_, [&is_affected](const auto& entry) { return is_affected(entry.second); });
+  std::erase_if(queued_, is_affected);
   held.unlock();
-  for (const auto& [grant, one] : all) one->abort();
+  for (const auto& one : affected) one->abort();
 }
 
 std::vector<worker_threads::stuck_task> worker_threads::aborted_before(clock::time_point time) {
@@ -246,7 +254,8 @@ void worker_threads::work() {
 worker_threads::task_ptr worker_threads::take_next() {
   if (queued_.empty() || computing_.size() >= rules_.width) return nullptr;
   const auto now = clock::now();
-  if (now >= start_deadline_.load()) return nullptr;
+  // The connection of such a task soon moves its deadline or ends, so the tasks after it do not wait long.
+  if (!queued_.front()->may_start(now)) return nullptr;
   auto next = std::move(queued_.front());
   queued_.pop_front();
   next->started_at = next->computes_since = now;

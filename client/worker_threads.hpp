@@ -3,13 +3,12 @@
 // Only `width` tasks compute at once. A task that waits for the node, that may block, or that has run for a while
 // leaves its place to the next. So a stuck handler does not stop other actors, and the worker's credit bounds the threads.
 //
-// Threads   the connection's thread calls the public functions.
+// Threads   the thread of each connection calls the public functions. An outbox stands for its connection.
 #pragma once
 
 #include "client/worker_outbox.hpp"
 #include "durable/workers/worker_side/worker_task.hpp"
 
-#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
@@ -51,11 +50,10 @@ public:
   void on_item(item next, const std::shared_ptr<worker_outbox>& outbox);
   // Starts queued tasks. Call it again soon while some remain.
   status schedule();
-  // No task starts from this time on, until it is moved. A process that was frozen may run any thread first.
-  void set_start_deadline(clock::time_point time) noexcept { start_deadline_ = time; }
   // Stops the runs whose code has exceeded its timeout, and aborts their tasks. Returns their names.
   [[nodiscard]] std::vector<std::string> stop_hung_runs(clock::time_point now);
-  void abort_all();
+  // Aborts the tasks of one connection, or all tasks if `of` is null.
+  void abort_all(const worker_outbox* of = nullptr);
   // Returns the tasks that still run, although they were aborted before this time.
   [[nodiscard]] std::vector<stuck_task> aborted_before(clock::time_point time);
 
@@ -70,10 +68,9 @@ private:
   void wake_threads();
 
   const rules rules_;
-  std::atomic<clock::time_point> start_deadline_ = clock::time_point::max();
   std::mutex mutex_;
   std::condition_variable has_work_;
-  std::unordered_map<grant_id, task_ptr> granted_;  // on the current connection
+  std::unordered_map<grant_id, task_ptr> granted_;  // on the current connections
   std::deque<task_ptr> queued_;
   std::vector<task*> running_, computing_;
   std::size_t slow_count_ = 0;  // the running tasks that have lost their places because they took too long

@@ -23,14 +23,15 @@ public:
   blocked_worker(const blocked_worker&) = delete;
   blocked_worker& operator=(const blocked_worker&) = delete;
 
-  void add(const char* what, const char* actor) {
+  void add(const char* what, const char* actor, const std::shared_ptr<worker_outbox>& other = nullptr) {
     threads.on_item({boost::json::object{{"t", "task"},
                                          {"do", what},
                                          {"actor", actor},
                                          {"grant", grant_text(++last_grant_)},
                                          {"heartbeatTimeout", 20}}},
-                    outbox_);
+                    other ? other : outbox_);
   }
+  void set_start_deadline(clock::time_point time) { outbox_->start_deadline = time; }
   void release() {
     if (!std::exchange(is_released_, true)) release_.set_value();
   }
@@ -101,13 +102,34 @@ TEST_CASE("a worker starts no queued task after its deadline", "[client]") {
   blocked_worker worker;
   worker.add("call", "mail/1");
   REQUIRE(worker.reaches(1));
-  worker.threads.set_start_deadline(clock::now());
+  worker.set_start_deadline(clock::now());
   worker.add("call", "mail/1");
 
   worker.release();
   REQUIRE(worker.reaches(0));
   CHECK(worker.threads.schedule().queued == 1);
   CHECK(worker.sent() == texts{"done ended"});
+}
+
+TEST_CASE("the end of one connection aborts only its own tasks", "[client]") {
+  blocked_worker worker;
+  const auto direct = std::make_shared<worker_outbox>();
+  worker.add("call", "mail/1");
+  worker.add("call", "mail/2", direct);
+  REQUIRE(worker.reaches(2));
+  direct->start_deadline = clock::now();
+  worker.add("call", "mail/3", direct);
+  worker.add("call", "mail/4");
+
+  worker.threads.abort_all(direct.get());
+  REQUIRE(worker.reaches(3));
+  CHECK(worker.threads.schedule().queued == 0);
+  const auto stuck = worker.threads.aborted_before(clock::now());
+  REQUIRE(stuck.size() == 1);
+  CHECK(stuck.front().actor == "mail/2");
+  worker.release();
+  REQUIRE(worker.reaches(0));
+  CHECK(worker.sent() == texts{"done ended", "done ended"});
 }
 
 TEST_CASE("an attempt of a lost connection counts for the limit of its activity", "[client]") {
