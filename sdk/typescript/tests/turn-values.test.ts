@@ -18,6 +18,7 @@ import {
 } from 'posthorn';
 import { testNode } from 'posthorn/testing';
 import { z } from 'zod';
+import { Allowance, OpenWork } from '#internal/actors/open-work.js';
 import { Client } from '#internal/client/client.js';
 import { realEnvironment } from '#internal/environment.js';
 import { Pending } from '#internal/pending.js';
@@ -455,6 +456,24 @@ test('a turn fails if work that its handler has not awaited changes it', async (
       await assertRefused(kind, /before its async work has changed the turn/, line('begins'));
     }
   }
+});
+
+test('in production, a handler is watched less often while its turns leave no work open', async () => {
+  let now = 0;
+  const watchedInNextSecond = (allowance: Allowance, isInProduction: boolean) => {
+    now += 1000;
+    return Array.from({ length: 3000 }, () => allowance.take(now, isInProduction)).filter(Boolean).length;
+  };
+  const allowance = new Allowance();
+  const counts = [true, true, false, true].map(isInProduction => watchedInNextSecond(allowance, isInProduction));
+  assert.deepEqual(counts, [1000, 100, 1000, 100]);
+
+  const work = new OpenWork({ isOpen: true, onLateUse: undefined, snapshot: () => '' }, allowance);
+  await work.check(0);
+  await work.end(undefined);
+  assert.equal(watchedInNextSecond(allowance, true), 1000);
+  allowance.hasMistake = true;
+  assert.equal(watchedInNextSecond(allowance, true), 3000);
 });
 
 test('work that leaves the turn alone may outlive it', async () => {

@@ -20,6 +20,9 @@ const seesPromises = hasPromiseHooks();
 const { setTimeout, clearTimeout } = globalThis;
 /** A watched turn costs one unit, and so does each stack trace. */
 const unitsPerSecond = 1000;
+/** In production, a handler gets fewer units after this many watched turns in a row have left no work open. */
+const cleanTurnsMin = 1000;
+const unitsPerSecondIfClean = 100;
 const watchTimeMax = 5000;
 const lateWatchesMax = 100;
 
@@ -60,15 +63,21 @@ export class Allowance {
   /** How long its turns may still wait for open work, in all. */
   waitTime = 1000;
   hasMistake = false;
+  /** The watched turns since the last one that has left work open. */
+  cleanTurns = 0;
   #renewedAt = 0;
 
   /** Returns false if the turn is not watched. */
-  take(now: number): boolean {
+  take(now: number, isInProduction = false): boolean {
     if (this.hasMistake || Math.abs(now - this.#renewedAt) >= 1000) {
       this.#renewedAt = now;
-      this.units = unitsPerSecond;
+      const isClean = isInProduction && !this.hasMistake && this.cleanTurns >= cleanTurnsMin;
+      this.units = isClean ? unitsPerSecondIfClean : unitsPerSecond;
     }
-    return seesPromises && this.units-- > 0;
+    if (!seesPromises || this.units <= 0) return false;
+    this.units--;
+    this.cleanTurns++;
+    return true;
   }
 }
 
@@ -110,6 +119,7 @@ export class OpenWork {
   async check(timeout: number): Promise<void> {
     const { allowance } = this;
     const turn = this.turn!;
+    allowance.cleanTurns = 0;
     const trace = [...this.begun.values()].find(isOfForEach);
     if (trace) throw new TypeError(withLine(this.#onMistake(ofForEach), lineOfCaller(trace)));
     this.#snapshot = turn.snapshot();

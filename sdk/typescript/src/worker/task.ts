@@ -13,6 +13,8 @@ export interface TaskHost {
   readonly release: number;
   readonly bodyMax: number;
   readonly environment: Environment;
+  /** It is not set in tests, in development, and with the replay check. */
+  readonly isInProduction?: boolean;
   readonly log: Log;
   readonly hangPolicy: HangPolicy;
   readonly hooks: Hooks | undefined;

@@ -218,6 +218,7 @@ export class Worker {
     const host: TaskHost = {
       bodyMax,
       environment: this.environment,
+      isInProduction: this.environment.isRealTime && !this.#checkReplay && process.env.POSTHORN_DEV !== '1',
       log: this.#options.log ?? logToStderr,
       hangPolicy: this.#hangPolicy,
       release: this.service.releaseHash,
