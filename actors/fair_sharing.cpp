@@ -1,5 +1,6 @@
 #include "actors/fair_sharing.hpp"
 
+#include "actors/deferred_wakeups.hpp"
 #include "actors/program_actor.hpp"
 
 #include <boost/container/small_vector.hpp>
@@ -73,6 +74,11 @@ void fair_sharing::side::wake_and_unlock(std::unique_lock<std::mutex>& held) {
 
 caf::resumable* fair_sharing::side::take() {
   std::unique_lock held{mutex_};
+  if (waiting_.empty() && !deferred_wakeups::empty()) {
+    held.unlock();
+    deferred_wakeups::run_all();
+    held.lock();
+  }
   while (waiting_.empty()) {
     sleeper own{last_asleep_};
     last_asleep_ = &own;
@@ -83,7 +89,12 @@ caf::resumable* fair_sharing::side::take() {
     held.lock();
     --waking_count_;
   }
-  return waiting_.pop();
+  auto* const job = waiting_.pop();
+  const bool has_successors = !waiting_.empty();
+  held.unlock();
+  deferred_wakeups::before_job(is_program_mailbox_actor(*job) ? std::optional{line_of(*job)} : std::nullopt,
+                               has_successors);
+  return job;
 }
 
 caf::resumable* fair_sharing::side::try_take() {

@@ -7,6 +7,7 @@
 #include <caf/actor_system.hpp>
 #include <mutex>
 
+#include "actors/deferred_wakeups.hpp"
 #include "base/exception_text.hpp"
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
@@ -51,10 +52,11 @@ public:
 
   grant_id submit(task_spec spec, item task, std::shared_ptr<task_owner> owner) override {
     grant_id grant = grant_after_stop;
-    change([&](hub_state& state) {
+    const auto add = [&](hub_state& state) {
       grant = draw();
       state.tasks.submit(grant, std::move(spec), std::move(task), std::move(owner));
-    });
+    };
+    change(add, postpones::connections);
     return grant;
   }
   void answer(grant_id grant, item value) override {
@@ -64,7 +66,7 @@ public:
     change([grant](hub_state& state) { state.tasks.abort(grant); });
   }
   void finish(grant_id grant) override {
-    change([grant](hub_state& state) { state.tasks.finish(grant); }, /*defers=*/true);
+    change([grant](hub_state& state) { state.tasks.finish(grant); }, postpones::deferrable);
   }
   void drop_execution(worker_id at, grant_id grant, std::string_view run) override {
     change([&](hub_state& state) { state.tasks.drop_execution(at, grant, run); });
@@ -166,6 +168,9 @@ public:
   }
 
 private:
+  // The timer's thread applies postponed `deferrable_effects`. Connections are woken after this thread's next jobs.
+  enum class postpones : std::uint8_t { nothing, deferrable, connections };
+
   static constexpr grant_id grant_after_stop = 1;
   // A frame to another node ends after the message that reaches this size.
   static constexpr std::size_t relay_frame_size = std::size_t{1} << 20;
@@ -182,29 +187,35 @@ private:
     return std::ranges::all_of(present, [&state](const auto& one) { return state.has_peer(one.first); });
   }
 
-  // With `defers`, the timer's thread applies the deferrable effects.
   template <class Change>
-  void change(const Change& what, bool defers = false) {
+  void change(const Change& what, postpones later = postpones::nothing) {
     std::unique_lock held{mutex_};
     if (!state_) return;
     state_->out.now = node_.now();
     state_->out.date = node_.clock.date();
     what(*state_);
-    apply_effects(held, defers);
+    apply_effects(held, later);
   }
 
-  void apply_effects(std::unique_lock<std::mutex>& held, bool defers) {
+  void apply_effects(std::unique_lock<std::mutex>& held, postpones later) {
     state_->settle();
     auto& out = state_->out;
     const auto prompt = std::exchange(out.prompt, {});
-    const auto others = defers ? deferrable_effects{} : std::exchange(out.deferrable, {});
+    const auto others =
+        later == postpones::deferrable ? deferrable_effects{} : std::exchange(out.deferrable, {});
     const bool has_messages = !out.to_others.empty();
     const auto timer = renew_timer(out.deferrable.empty() ? state_->next_due() : out.now);
     held.unlock();
     // The clock may destroy actors within this call, and they call `finish`.
     if (timer) node_.system.clock().schedule(timer->first, timer->second);
     if (has_messages) send_messages();
-    for (const auto& connection : prompt.connections) connection->wake();
+    for (const auto& connection : prompt.connections) {
+      if (later == postpones::connections) {
+        deferred_wakeups::add([connection] { connection->wake(); });
+      } else {
+        connection->wake();
+      }
+    }
     for (const auto& owner : others.owners) owner->wake();
     for (const auto& [grant, lead] : others.leases) await_lease(grant, *lead);
     for (const auto& one : others.fallbacks) fall_back(one);
