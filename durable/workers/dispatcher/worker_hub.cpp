@@ -8,6 +8,7 @@
 #include <mutex>
 
 #include "actors/deferred_wakeups.hpp"
+#include "actors/woken_together.hpp"
 #include "base/exception_text.hpp"
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
@@ -288,6 +289,7 @@ private:
   void on_frame(node_number from, std::span<const std::byte> head) {
     auto messages = decode_hub_messages(head);
     if (!messages) throw std::runtime_error{messages.error().text};
+    const woken_together actors;
     change([&](hub_state& state) {
       for (auto& one : *messages) state.on_peer_message(from, std::move(one));
     });
