@@ -3,6 +3,7 @@
 #include "persist/group_change.capnp.h"
 #include "persist/lmdb/keys.hpp"
 #include "persist/replicas/decoded_change.hpp"
+#include "persist/store/recent_actors.hpp"
 #include "persist/tables/trash_table.hpp"
 
 #include <capnp/message.h>
@@ -197,12 +198,26 @@ std::string encode_group_change(const group_change& content, std::string_view fr
   return out;
 }
 
+// A reader takes a lock for each pointer into a further segment, so the head of a usual change has only one.
+unsigned estimated_head_words(const group_change& change) noexcept {
+  constexpr std::size_t batch_words = 48, item_words = 4, words_min = 256, words_max = std::size_t{1} << 17U;
+  std::size_t item_count = 0;
+  turn_cost turns;
+  for (const auto& one : change.mailboxes) {
+    if (one.batch != nullptr) item_count += one.batch->appends.size() + one.batch->erasures.size();
+    if (one.with == nullptr) continue;
+    item_count += one.with->transfers.size();
+    turns.add(*one.with);
+  }
+  const auto words =
+      batch_words * change.mailboxes.size() + item_words * item_count + turns.size / sizeof(capnp::word);
+  return static_cast<unsigned>(std::clamp(words, words_min, words_max));
+}
+
 }  // namespace
 
 std::string encoded(const group_change& change) {
-  // A reader takes a lock for each pointer into a further segment. The batch of a small turn fits into these words.
-  constexpr unsigned batch_words = 64;
-  return encode_group_change(change, {}, {}, std::max(256U, batch_words * wire_count(change.mailboxes)));
+  return encode_group_change(change, {}, {}, estimated_head_words(change));
 }
 
 // Members of different versions compare checksums of these bytes. So their layout must never change, not even by an

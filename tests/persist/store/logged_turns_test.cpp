@@ -230,6 +230,17 @@ TEST_CASE("an actor that one flush removes and creates again stays in its group"
   CHECK(b.verified().clean());
 }
 
+TEST_CASE("a change with the turns of many runs has one segment", "[replicas]") {
+  auto turn = turn_number(128);
+  turn.timers.push_back({{path, "timer", 1, 0, message_of("due")}});
+  turn.entries.push_back({path, {"icolour", {std::byte{1}}}});
+  turn.transfers.push_back({own, {2}, message_of("next")});
+  auto batch = erasure_of(1, 1);
+  const std::vector<mailbox_write> writes(20, {own, &batch, &turn});
+  // A message of Cap'n Proto begins with the number of its further segments.
+  CHECK(encoded({.mailboxes = writes}).starts_with(std::string(4, '\0')));
+}
+
 TEST_CASE("a replica shows a large turn once it is written", "[replicas]") {
   replica_bench b;
   b.carry_out(change_of(own, {}, turn_number(1)));
