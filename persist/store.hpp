@@ -311,6 +311,7 @@ private:
   mutable std::mutex recent_mutex_;
   recent_changes recent_;
   std::shared_ptr<recent_actors> recent_actors_;    // null if the log has no turn
+  std::size_t last_actor_count_ = 0;                // of the turns that the tables took last
   std::unique_ptr<unwritten_group> recent_topics_;  // the appends to segments and the records in the log
   std::uint64_t logged_commits_ = 0;
   std::string log_fault_;

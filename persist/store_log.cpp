@@ -247,7 +247,7 @@ bool store::admits_turns(std::span<const mailbox_write> mailboxes, const turn_co
 void store::add_recent_turn(const atomic_writes& turn, std::uint64_t epoch) {
   recent_.add(turn);
   if (!turn.changes_actors()) return;
-  if (!recent_actors_) recent_actors_ = std::make_shared<recent_actors>(epoch);
+  if (!recent_actors_) recent_actors_ = std::make_shared<recent_actors>(epoch, last_actor_count_);
   recent_actors_->add(turn);
 }
 
@@ -283,6 +283,7 @@ void store::on_log_taken_over() {
   std::shared_ptr<recent_actors> written;  // It is freed outside the lock.
   const std::lock_guard guard{recent_mutex_};
   written.swap(recent_actors_);
+  last_actor_count_ = written ? written->all().size() : 0;
   recent_.clear();
   if (!recent_topics_->empty()) *recent_topics_ = unwritten_group{};
 }

@@ -52,7 +52,7 @@ result<change_serial> replica_writer::carry_out(group_id group, std::uint64_t in
 // The caller holds the mutex.
 void replica_writer::show_turn(const atomic_writes& turn) {
   if (!turn.changes_actors() || !is_small_turn(turn)) return;
-  if (!recent_) recent_ = std::make_shared<recent_actors>();
+  if (!recent_) recent_ = std::make_shared<recent_actors>(0, last_actor_count_);
   recent_->add(turn);
   has_shown_turns_.store(true, std::memory_order_release);
 }
@@ -61,6 +61,7 @@ void replica_writer::show_turn(const atomic_writes& turn) {
 // frees the result without it.
 std::shared_ptr<recent_actors> replica_writer::show_remaining_turns() {
   auto written = std::exchange(recent_, nullptr);
+  last_actor_count_ = written ? written->all().size() : 0;
   for (const auto& [id, group] : groups_) {
     for (const auto& turn : group.turns()) show_turn(*turn.writes);
   }

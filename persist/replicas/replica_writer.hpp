@@ -155,6 +155,7 @@ private:
   group_map groups_;
   change_serial last_serial_ = 0;
   std::shared_ptr<recent_actors> recent_;  // the small turns in `groups_`; null if there are none
+  std::size_t last_actor_count_ = 0;       // of the object that `recent_` has replaced
 
   std::atomic<std::size_t> waiting_size_{0}, waiting_log_size_{0}, succession_count_{0};
   std::atomic<std::uint64_t> written_count_{0};

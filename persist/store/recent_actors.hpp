@@ -70,7 +70,9 @@ inline constexpr std::size_t recent_page_count_max = 16'384, recent_skipped_coun
 
 class recent_actors {
 public:
-  explicit recent_actors(std::uint64_t epoch = 0) noexcept : epoch_{epoch} {}
+  // Up to `expected_count` actors are added without a rehash, which would read the memory of all.
+  explicit recent_actors(std::uint64_t epoch = 0, std::size_t expected_count = 0)
+      : epoch_{epoch}, actors_(expected_count), owners_(expected_count) {}
 
   // Ignores the transfers.
   void add(const atomic_writes& turn);
