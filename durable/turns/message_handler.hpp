@@ -35,8 +35,7 @@ struct occasion {
   const volatile_timers* timers = nullptr;  // that are set
   // The timer whose message it is; empty: it is one of the mailbox. That of a timer has no sequence and never comes again.
   std::string_view timer{};
-  std::int64_t timer_due = 0;  // milliseconds since 1970
-  bool others_wait = false;    // the mailbox has further messages, or a volatile timer is set
+  bool others_wait = false;  // the mailbox has further messages, or a volatile timer is set
   // Turns that run in a row share this snapshot, since taking one writes to memory that all threads use. May be null.
   std::shared_ptr<const topology>* where = nullptr;
   const mailbox* box = nullptr;            // null unless the message is in it

@@ -429,7 +429,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
   auto answer =
-      run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where, &box_, &to_take_});
+      run(message, sent, {now, stashed_, &timers_, {}, others_wait, &buffers.where, &box_, &to_take_});
   const bool counts =
       answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
   if (!counts || !answer.changed) sent = {};
@@ -506,7 +506,7 @@ turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::in
   message.to = own_;
   message.message = due.message;
   outgoing sent;
-  auto answer = run(message, sent, {now, stashed_, &timers_, due.timer, due.due});
+  auto answer = run(message, sent, {now, stashed_, &timers_, due.timer});
   if (answer.what == message_handler::verdict::pending) {
     if (answer.changed) box_.demand_batch();
     return turn_end::pending;

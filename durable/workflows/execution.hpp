@@ -83,9 +83,6 @@ public:
   void deliver(std::uint32_t step, step_outcome outcome, std::int64_t now, bool resumes_losers = true);
   // The same for an outcome that has waited for a worker. `now` is the time of the steps that the code starts.
   void deliver(history_entry end, std::int64_t now);
-  [[nodiscard]] const std::map<std::uint32_t, std::shared_ptr<step_wait>>& open_steps() const noexcept {
-    return open_;
-  }
   [[nodiscard]] step_spec* find_open(std::uint32_t step) override;
   void each_open(const std::function<void(std::uint32_t step, const step_spec&)>& visit) const override;
   // If the code has ended, the history may have open steps that the code has withdrawn.
