@@ -26,7 +26,6 @@ result<void> actor_handler::begin() {
   const auto& kind = *actor_.kind;
   const auto& state = actor_.state;
   auto& stored = actor_.stored;
-  waiting_.clear();
   if (state.schema_version > kind.schema_version && state.life == actor_life::living && !actor_.remote) {
     kinds_of(actor_.node).report_newer_state(actor_.port.group, kind.name, state.schema_version);
     return refused("the state of actor '" + actor_.name + "' was written by version " +
@@ -42,6 +41,11 @@ result<void> actor_handler::begin() {
   if (actor_.worker != nullptr && stored.last_event() != state.last_event)
     actor_.worker->expect_events(stored.last_event());
   return {};
+}
+
+void actor_handler::interrupt() {
+  waiting_.clear();
+  if (actor_.remote) actor_.remote->interrupt();
 }
 
 // --- admit ---
@@ -440,7 +444,7 @@ bool actor_handler::update_kind() {
   auto next = kinds_of(actor_.node).find_kind(kind->name);
   is_kind_removed_ = !next || next->make_remote != kind->make_remote ||
                      next->activity.make_remote != kind->activity.make_remote;
-  if (is_kind_removed_ && actor_.remote) actor_.remote->interrupt();
+  if (is_kind_removed_) interrupt();
   if (is_kind_removed_ || next == kind) return false;
   kind = std::move(next);
   revoke_admission();

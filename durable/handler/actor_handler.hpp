@@ -12,6 +12,7 @@
 //   1. A message that is `pending` keeps its admission, until one of the events that admission.hpp lists.
 //   2. A task also has messages that wait behind the first. They are parsed once. But the turns before them may record
 //      their keys, so only the admission that they get when they are first in line counts.
+//   3. It keeps no message that has gone back to the mailbox, where a purge or an erasure may remove it.
 //
 // Threads   the actor's.
 #pragma once
@@ -30,6 +31,7 @@ public:
   explicit actor_handler(actor_parts parts);
 
   result<void> begin() override;
+  void interrupt() override;
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;

@@ -107,6 +107,8 @@ public:
   // Returns false if the actor must stay in memory for its calls.
   [[nodiscard]] virtual bool at_rest() const { return true; }
   [[nodiscard]] bool uses_workers() const { return remote() != nullptr || has_calls_in_workers(); }
+  // The actor restarts, or the messages that waited for their turns have gone back to the mailbox.
+  virtual void interrupt() {}
   // Undoes `prepare` for a call that waits for a worker. Returns false for any other message.
   virtual bool withdraw(const delivery&) { return false; }
   // Returns the calls that were cancelled while they waited for a retry, each of them once.

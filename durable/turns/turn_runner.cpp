@@ -96,7 +96,7 @@ void turn_runner::begin(worker_actor::pointer self, effects& fx) {
   port_.turns.clear_timers();
   armed_ = 0;
   is_pending_ = false;
-  if (remote_ != nullptr) remote_->interrupt();
+  handler_->interrupt();
   if (stashed_ != 0) give_back_all(fx);
   if (from_ != 0) {
     const auto left = std::max<std::int64_t>(0, from_ - node_.now());
@@ -580,7 +580,7 @@ void turn_runner::give_back_untaken(effects& fx) {
   // The work on these messages is done, and they have no order to keep.
   if (handler_->prepares()) return;
   is_pending_ = false;
-  if (remote_ != nullptr) remote_->interrupt();
+  handler_->interrupt();
   offered_.reset();
   std::vector<sequence_range> behind;
   for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
