@@ -51,7 +51,8 @@ export class ActorTask {
         if (input instanceof Promise) input = await input;
         const { state, cleared } = kind.state.parse(this.#state, this.#version);
         turn = new TurnRecorder(kind, task, at, query ? 'query' : 'turn', state, this.#timeOfTurn(at));
-        if (!query && handler.allowance.take(task.item.now, task.host.isInProduction)) work = new OpenWork(turn, handler.allowance);
+        if (!query && handler.allowance.take(task.item.now, task.host.isInProduction))
+          work = new OpenWork(turn, handler.allowance);
         let result = this.#runHandler(message, handler, turn, input, work);
         if (isThenable(result)) result = await result;
         if (task.waitsForNode) throw new TypeError(unawaitedRead);
