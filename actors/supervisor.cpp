@@ -17,11 +17,6 @@ constexpr std::uint64_t overrun_tick = 1, time_tick = 2;
 
 using shell_actor = caf::typed_actor<caf::result<void>(look_around), caf::result<void>(tick)>;
 
-// A test's node, in virtual time.
-bool is_simulated(const caf::actor_system& system) {
-  return static_cast<bool>(caf::get_as<std::uint64_t>(system.config(), "posthorn.seed"));
-}
-
 // The seed of all that this supervisor leaves to chance.
 std::uint64_t seed_for(const caf::actor_system& system, const std::string& path) {
   if (const auto seed = caf::get_as<std::uint64_t>(system.config(), "posthorn.seed")) {
@@ -61,8 +56,8 @@ caf::error failure_of(const std::exception_ptr& thrown) {
 
 std::int64_t supervisor::date() const {
   // A virtual clock counts from 1970.
-  const auto now = is_simulated(system_) ? system_.clock().now().time_since_epoch()
-                                         : std::chrono::system_clock::now().time_since_epoch();
+  const auto now = is_simulated_ ? system_.clock().now().time_since_epoch()
+                                 : std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
 }
 
@@ -83,7 +78,7 @@ public:
 
   shell_actor::behavior_type make_behavior() {
     // Virtual time does not pass while a handler runs.
-    if (const auto of = of_.lock(); of && of->is_root_ && !is_simulated(of->system_)) {
+    if (const auto of = of_.lock(); of && of->is_root_ && !of->is_simulated_) {
       self_->delayed_send(self_, overrun_interval, tick{overrun_tick});
     }
     return {
@@ -116,7 +111,10 @@ private:
 
 supervisor::supervisor(caf::actor_system& system, supervisor_spec spec,
                        std::vector<child_definition> children, event_sink sink)
-    : system_{system}, spec_{std::move(spec)}, sink_{std::move(sink)} {
+    : system_{system},
+      is_simulated_{static_cast<bool>(caf::get_as<std::uint64_t>(system.config(), "posthorn.seed"))},
+      spec_{std::move(spec)},
+      sink_{std::move(sink)} {
   for (auto& c : children) {
     know(c);
     auto name = c.spec.name;

@@ -305,6 +305,7 @@ private:
 
   // Fixed after construction, but for the path, which is set when its parent starts it.
   caf::actor_system& system_;
+  const bool is_simulated_;  // The node is a test's, and runs in virtual time.
   supervisor_spec spec_;
   event_sink sink_;
   std::string path_ = "/";

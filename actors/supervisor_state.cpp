@@ -97,7 +97,7 @@ private:
     return how_ == strategy::dynamic || c.rules->restart == restart_kind::temporary;
   }
   [[nodiscard]] bool must_stop(const child& c) const;
-  [[nodiscard]] result<void> takes_orders(std::string_view order) const;
+  [[nodiscard]] result<void> takes_orders(std::string_view verb, std::string_view name) const;
 
   void erase(position it);
   void begin_start(position it, start_reason reason, moment m);
@@ -519,14 +519,13 @@ void supervisor_state::core::proceed_ending(moment m) {
 
 // ---- orders
 
-result<void> supervisor_state::core::takes_orders(std::string_view order) const {
-  const auto text = "the supervisor cannot " + std::string{order} + ": ";
+result<void> supervisor_state::core::takes_orders(std::string_view verb, std::string_view name) const {
+  if (std::holds_alternative<working>(phase_)) return {};
+  const auto text = "the supervisor cannot " + std::string{verb} + " child " + in_quotes(name) + ": ";
   if (std::holds_alternative<made>(phase_)) return refused(text + "it was not started yet, start it first");
   if (std::holds_alternative<ending>(phase_)) return refused(text + "it is shutting down");
   if (std::holds_alternative<gone>(phase_)) return refused(text + "it has finished");
-  if (std::holds_alternative<regrouping>(phase_))
-    return overloaded(text + "it is starting or restarting its children, try again when they are running");
-  return {};
+  return overloaded(text + "it is starting or restarting its children, try again when they are running");
 }
 
 namespace {
@@ -542,7 +541,7 @@ result<void> supervisor_state::core::add(child_spec spec, entry as, moment m) {
                    ((*there)->active() ? "already_started" : "already_present") + " (" +
                    std::string{to_string((*there)->state)} +
                    "): choose another name, or restart or delete it");
-  if (auto ready = takes_orders("add child " + in_quotes(spec.name)); !ready) return ready;
+  if (auto ready = takes_orders("add", spec.name); !ready) return ready;
   if (children_.size() >= children_max_)
     return overloaded("the supervisor has " + std::to_string(children_.size()) +
                       " children, the limit set by children_max: raise it, or wait until some have stopped");
@@ -574,7 +573,7 @@ result<void> supervisor_state::core::terminate(std::string_view name, moment m) 
   const auto* group = std::get_if<regrouping>(&phase_);
   // A group in its back-off, perhaps a long one, stands still: a child can be taken out of it.
   if (group == nullptr || group->now != regrouping::step::waiting)
-    if (auto ready = takes_orders("terminate child " + in_quotes(name)); !ready) return ready;
+    if (auto ready = takes_orders("terminate", name); !ready) return ready;
   switch (it->state) {
     case child_state::starting:
     case child_state::running:
@@ -601,7 +600,7 @@ result<void> supervisor_state::core::terminate(std::string_view name, moment m) 
 result<void> supervisor_state::core::restart(std::string_view name, moment m) {
   const auto found = find(name);
   if (!found) return no_child(name);
-  if (auto ready = takes_orders("restart child " + in_quotes(name)); !ready) return ready;
+  if (auto ready = takes_orders("restart", name); !ready) return ready;
   auto& c = **found;
   if (c.active())
     return refused("child " + in_quotes(name) + " is " + std::string{to_string(c.state)} +
