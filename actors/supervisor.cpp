@@ -1,10 +1,14 @@
 #include "actors/supervisor.hpp"
 
+#include "actors/deferred_wakeups.hpp"
+#include "actors/woken_together.hpp"
+
 #include <caf/event_based_actor.hpp>
 #include <caf/logger.hpp>
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 #include <random>
 
 namespace posthorn {
@@ -14,6 +18,8 @@ namespace {
 // How often the root looks for handlers that run longer than they may.
 constexpr auto overrun_interval = std::chrono::seconds{1};
 constexpr std::uint64_t overrun_tick = 1, time_tick = 2;
+// A child that has started waits for at most this many notes before it gets a thread.
+constexpr std::size_t batched_notes_max = 32;
 
 using shell_actor = caf::typed_actor<caf::result<void>(look_around), caf::result<void>(tick)>;
 
@@ -264,9 +270,28 @@ void supervisor::adopt(child_definition child, const caf::actor& running) {
 }
 
 void supervisor::tell(note n) {
-  // Sent under the lock: whoever holds the handle of an actor when its system is gone, holds nothing.
   const std::lock_guard guard{mutex_};
   notes_.push_back(std::move(n));
+  wake_actor();
+}
+
+// Only the wake-up is deferred. The note keeps its place, and any later note wakes the actor for both.
+void supervisor::tell_of_end(ended_note ended) {
+  if (!is_batching_ || ended.why.kind != exit_kind::normal) return tell(std::move(ended));
+  {
+    const std::lock_guard guard{mutex_};
+    notes_.emplace_back(std::move(ended));
+    if (woken_ || !waiting_for_end_.empty()) return wake_actor();
+  }
+  deferred_wakeups::add([self = shared_from_this()] {
+    const woken_together after_unlock;
+    const std::lock_guard guard{self->mutex_};
+    if (!self->notes_.empty()) self->wake_actor();
+  });
+}
+
+// The message is sent under the lock: whoever holds the handle of an actor when its system is gone, holds nothing.
+void supervisor::wake_actor() {
   if (std::exchange(woken_, true)) return;
   if (actor_) caf::anon_send(caf::actor_cast<shell_actor>(actor_), look_around{});
 }
@@ -276,7 +301,10 @@ void supervisor::tell(note n) {
 void supervisor::work(const std::function<void(std::chrono::milliseconds)>& wake_after,
                       const std::function<void(const failure&)>& quit) {
   supervisor_effects fx;
-  for (;;) {
+  std::optional<woken_together> children;
+  for (std::size_t count = 0;; ++count) {
+    if (count % batched_notes_max == 0) children.reset();
+    if (!children && is_batching_) children.emplace();
     fx.list.clear();
     bool was_add = false;
     std::optional<supervisor_state::time_point> wake;

@@ -19,6 +19,7 @@
 #include <caf/actor.hpp>
 #include <caf/actor_system.hpp>
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -156,6 +157,10 @@ public:
   // Somebody has work for a child that sleeps: its `is_wanted` says so by now.
   void wake(const std::string& name);
 
+  // In this mode, the children that start in a row wake the scheduler's threads together, and those that end normally in a
+  // row wake the supervisor once. It is for the actors of one kind whose handlers never block (deferred_wakeups.hpp).
+  void set_batching(bool is_on) noexcept { is_batching_ = is_on; }
+
   // A child that reports its start has started.
   void started(const std::string& name);
 
@@ -238,6 +243,9 @@ private:
              event_sink sink);
 
   void tell(note n);
+  void tell_of_end(ended_note ended);
+  // The caller holds the lock.
+  void wake_actor();
   // Makes the actor, which finds everything as it is; after the supervisor has finished, it begins anew.
   caf::actor start_actor(const std::shared_ptr<supervisor>& parent, const std::string& name);
   void begin_anew(std::vector<caf::actor>& dropped);
@@ -309,6 +317,8 @@ private:
   supervisor_spec spec_;
   event_sink sink_;
   std::string path_ = "/";
+
+  std::atomic<bool> is_batching_{false};
 
   mutable std::mutex mutex_;  // guards all that follows; never held while anything foreign is called
   std::optional<supervisor_state> core_;

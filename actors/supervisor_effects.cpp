@@ -167,7 +167,7 @@ void supervisor::start_child(const std::string& name) {
 
 void supervisor::watch(const caf::actor& handle, const std::string& name, std::uint64_t incarnation) {
   handle->attach_functor([weak = weak_from_this(), name, incarnation](const caf::error& reason) {
-    if (const auto self = weak.lock()) self->tell(ended_note{name, incarnation, failure_from(reason)});
+    if (const auto self = weak.lock()) self->tell_of_end({name, incarnation, failure_from(reason)});
   });
 }
 

@@ -177,6 +177,7 @@ actor_registry::kind_entry& actor_registry::put_kind(const std::shared_ptr<const
   auto& entry = to.at(name);
   if (kind->is_workflow && !entry.kind->is_workflow) entry.figures.add_run_counters(node_.system, name);
   entry.kind = kind;
+  entry.members->set_batching(kind->make_remote != nullptr);
   entry.rules = std::make_shared<const mailbox_rules>(kind->mailbox());
   sweeps_->replace(kind, is_deleted);
   return entry;
