@@ -1,6 +1,7 @@
 // The part of the registry that follows the leads of journal groups.
 #include "durable/actor_registry.hpp"
 
+#include "actors/woken_together.hpp"
 #include "broker/interfaces/catalog_port.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_sweeps.hpp"
@@ -12,6 +13,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <optional>
 
 namespace posthorn {
 
@@ -107,6 +109,8 @@ std::shared_ptr<queue_port> actor_registry::find_led(std::string_view name) { re
 // Without a lead, any will do.
 std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::string_view name,
                                                     bool is_admitted) {
+  // The supervisor's thread may preempt this one, so it is woken after the locks are released.
+  std::optional<woken_together> after_unlock;
   const std::lock_guard guard{mutex_};
   const auto* kind = kind_of(name);
   if (kind == nullptr && name.find('/') != std::string_view::npos) {
@@ -116,9 +120,9 @@ std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::st
   const auto own = leads_.find(group_of(name));
   if (kind == nullptr || own == leads_.end() || (lead != nullptr && own->second.writes.get() != lead))
     return nullptr;
-  const auto found = awake_.find(name);
-  return found != awake_.end() ? found->second
-                               : wake(*kind, std::string{name}, own->second.writes, is_admitted);
+  if (const auto found = awake_.find(name); found != awake_.end()) return found->second;
+  if (!woken_together::is_active()) after_unlock.emplace();
+  return wake(*kind, std::string{name}, own->second.writes, is_admitted);
 }
 
 // When the lead is over, the message is dropped without an answer: its proxy asks the next leader.
