@@ -3,9 +3,11 @@
 // until it is there, or the deadline has passed.
 #include "actors/supervisor.hpp"
 
+#include "actors/deferred_wakeups.hpp"
 #include "actors/worker.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <caf/scoped_actor.hpp>
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -766,6 +768,30 @@ TEST_CASE("a supervisor of dynamic children brings them all back when it is rest
     std::this_thread::yield();
   }
   CHECK(g.root->show("/pool")->children == count);
+}
+
+TEST_CASE("a batching supervisor hears of an end whose wake-up was deferred", "[supervisor]") {
+  garden g;
+  auto pool = g.make({.how = strategy::dynamic}, {});
+  pool->set_batching(true);
+  g.plant_and_wait({}, {garden::place_for("pool", pool)});
+  auto child = g.child("a");
+  child.spec.restart = restart_kind::transient;
+  const auto adopt_and_end = [&] {
+    const caf::scoped_actor ends_on_this_thread{*g.system};
+    pool->adopt(child, caf::actor_cast<caf::actor>(ends_on_this_thread));
+    REQUIRE(g.becomes("/pool/a", child_state::running));
+    deferred_wakeups::before_job(7, /*has_successors=*/true);
+  };
+  adopt_and_end();
+  deferred_wakeups::run_all();
+  REQUIRE(g.happened(event_kind::stopped, "/pool/a"));
+
+  // A child of the same name does not wait for that wake-up.
+  adopt_and_end();
+  pool->add(child);
+  CHECK(eventually([&] { return g.starts_of("a") == 1; }));
+  deferred_wakeups::run_all();
 }
 
 TEST_CASE("a supervisor that failed to start can be restarted later", "[supervisor]") {
