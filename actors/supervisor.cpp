@@ -290,7 +290,7 @@ void supervisor::tell_of_end(ended_note ended) {
   });
 }
 
-// The message is sent under the lock: whoever holds the handle of an actor when its system is gone, holds nothing.
+// The message is sent under the lock, because the handle of an actor is invalid once its system is gone.
 void supervisor::wake_actor() {
   if (std::exchange(woken_, true)) return;
   if (actor_) caf::anon_send(caf::actor_cast<shell_actor>(actor_), look_around{});

@@ -16,7 +16,7 @@ namespace posthorn::handling {
 
 namespace {
 
-// Only the node sends these. Whoever may write to an exchange or a router must not read outputs by way of it.
+// Only the node sends these. A user who may write to an exchange or a router must not read outputs through it.
 bool is_watch(const envelope& message, std::string_view actor) {
   return !message.persistent() &&
          correlation_id_of(message.properties()).value_or("").starts_with(requests::watch_prefix) &&
