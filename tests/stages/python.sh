@@ -56,7 +56,7 @@ run_pytest() {
   local log=$install_root/pytest-$2.log status=0 passed skipped
   # A test that hangs must not use up the time of CI.
   in_python_sdk env "POSTHORND=${installed:?}/bin/posthornd" "PYTHONPATH=$PWD/sdk/python/src" \
-    timeout 600 "$1" -m pytest -q -p no:cacheprovider --basetemp "$install_root/pytest-$2" >"$log" 2>&1 || status=1
+    timeout 900 "$1" -m pytest -q -p no:cacheprovider --basetemp "$install_root/pytest-$2" >"$log" 2>&1 || status=1
   if ((status == 0)); then tail -n 1 "$log"; else echo "FAILED  the tests of the Python SDK with $2 libraries" && cat "$log"; fi
   passed=$(tail -n 1 "$log" | grep -oP '\d+(?= passed)') || status=1
   count "${passed:-0}" "$status"

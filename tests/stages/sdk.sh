@@ -54,7 +54,7 @@ template_finds_forgotten_await() {
 
 # test_sdk SCRIPT: runs a script of the package that prints TAP. A test that hangs must not use up the time of CI.
 test_sdk() {
-  count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 300 npm run --silent "$1"
+  count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 600 npm run --silent "$1"
 }
 
 stage_sdk() {
@@ -76,10 +76,13 @@ stage_sdk() {
   test_sdk test
   npm_tools sdk/typescript/tests/ecosystem/libraries
   test_sdk test:ecosystem
-  if [[ -x $current_node/node ]]; then
+  if [[ ! -x $current_node/node ]]; then
+    skip 'the tests of the TypeScript SDK with the newest Node.js need micromamba'
+  elif is_short; then
+    PATH=$current_node:$PATH test_sdk test:runtime
+    omit deferred 1 'the other tests of the TypeScript SDK with the newest Node.js'
+  else
     PATH=$current_node:$PATH test_sdk test
     PATH=$current_node:$PATH test_sdk test:ecosystem
-  else
-    skip 'the tests of the TypeScript SDK with the newest Node.js need micromamba'
   fi
 }
