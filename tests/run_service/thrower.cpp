@@ -125,11 +125,10 @@ flow<Note> order(workflow& w, Throw::Reader wanted) {
   w.report<Note>([&](auto) { pass("fill", wanted); });
   const auto guard = w.on_cancel([wanted] { return nested_flow("cleanup", wanted); });
   if (wanted.getPlace() == "cleanup") co_await w.sleep(1h);
-  const auto inner = nested_flow("caught_flow", wanted);
   std::exception_ptr kept;
   try {
     pass("kept", wanted);
-    co_await inner;
+    co_await nested_flow("caught_flow", wanted);
   } catch (...) {
     kept = std::current_exception();
   }
