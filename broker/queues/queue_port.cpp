@@ -162,7 +162,7 @@ void queue_port::create_actor_with(write_batch batch) {
   const auto has_one_state = [](const std::shared_ptr<outgoing>& one) {
     return one && one->writes.states.size() == 1 && !one->writes.states.front().forget;
   };
-  std::unique_lock held{reserved_mutex};
+  std::unique_lock guard{reserved_mutex};
   // A replica shows a large turn late, and a later message could be confirmed before its actor is visible.
   if (has_one_state(first_write) && has_one_state(batch.with) &&
       (!is_replicated() || is_small_turn(batch.with->writes))) {
@@ -171,7 +171,7 @@ void queue_port::create_actor_with(write_batch batch) {
     is_in_store = true;  // The actor stays awake until its batch is answered.
   } else {
     if (first_write) write_first();
-    held.unlock();
+    guard.unlock();
   }
   origin->journal.write(std::move(batch));
 }

@@ -77,7 +77,8 @@ public:
   // Room for a value of that size under the key, to be filled before anything else is done with the transaction.
   result<std::span<std::byte>> reserve(table_id table, std::span<const std::byte> key, std::size_t size);
   // Changes no page if the table already has the key.
-  result<void> put_if_absent(table_id table, std::span<const std::byte> key, std::span<const std::byte> value);
+  result<void> put_if_absent(table_id table, std::span<const std::byte> key,
+                             std::span<const std::byte> value);
   // A key that is not there is a success.
   result<void> erase(table_id table, std::span<const std::byte> key);
 
