@@ -9,7 +9,7 @@ namespace posthorn {
 
 namespace {
 
-// What the later turns write of one actor.
+// The records of one actor that later turns write.
 struct later_actor_writes {
   mailbox_id mailbox{};  // of the next state; 0 if there is none, or if a use comes first
   std::set<std::string_view> timers, entries;
@@ -17,7 +17,7 @@ struct later_actor_writes {
 
 }  // namespace
 
-// It walks backwards. A use is written only if the tables have its actor, so the state before it stays.
+// The turns are read backwards. A use is written only if the tables have its actor, so the state before it stays.
 replaced_records::replaced_records(std::span<const std::shared_ptr<const atomic_writes>> turns) {
   std::unordered_map<std::string_view, later_actor_writes> later;
   later.reserve(turns.size());
