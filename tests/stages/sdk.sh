@@ -57,9 +57,7 @@ test_sdk() {
   count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 600 npm run --silent "$1"
 }
 
-stage_sdk() {
-  install_tree
-  test_python_sdk
+test_typescript_sdk() {
   if ! has_node_20; then
     skip 'the TypeScript SDK needs Node.js 20 or newer'
     return
@@ -85,4 +83,18 @@ stage_sdk() {
     PATH=$current_node:$PATH test_sdk test
     PATH=$current_node:$PATH test_sdk test:ecosystem
   fi
+}
+
+# Each SDK's tests use one CPU core, so they run side by side.
+stage_sdk() {
+  local python_tests typescript_tests status=0
+  install_tree
+  test_python_sdk &>"$install_root/python.log" &
+  python_tests=$!
+  test_typescript_sdk &
+  typescript_tests=$!
+  wait "$typescript_tests" || status=1
+  wait "$python_tests" || status=1
+  cat "$install_root/python.log"
+  return "$status"
 }
