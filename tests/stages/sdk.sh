@@ -54,7 +54,7 @@ template_finds_forgotten_await() {
 
 # test_sdk SCRIPT: runs a script of the package that prints TAP. A test that hangs must not use up the time of CI.
 test_sdk() {
-  count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 900 npm run --silent "$1"
+  count_node_tests "${install_root:?}/sdk-$1-$(node --version).log" in_sdk env "POSTHORND=${installed:?}/bin/posthornd" timeout 600 npm run --silent "$1"
 }
 
 test_typescript_sdk() {
