@@ -23,7 +23,11 @@ public:
 
   need by_sender() {
     if (!has_headers(message_.properties())) return by_content();
-    if (is_outdated_reminder()) return need::outdated_reminder;
+    if (is_outdated_reminder()) {
+      return asked_.reminder.starts_with(reminder_marks::given_up_prefix)
+                 ? refuse(asked_.reminder.substr(reminder_marks::given_up_prefix.size()))
+                 : need::outdated_reminder;
+    }
     if (asked_.is_reply_only) {
       // The handler of steps decides which of them are open.
       const bool may_be_open = requests::is_step(actor_.name, asked_.correlation)

@@ -19,6 +19,13 @@ inline constexpr char entry_tag = 't';
 // The timeout of a C++ actor's `ask` has a type of the program, so this header tells it from the reply.
 inline constexpr std::string_view ask_timeout_header = "x-ask-timeout";
 
+// The message of a volatile timer is in no mailbox. To become a dead letter, it enters its actor's mailbox with this
+// prefix and the reason in place of a mark.
+inline constexpr std::string_view given_up_prefix = "given-up:";
+
+// The stored message of a periodic reminder has the sequence of its last copy in the mailbox.
+inline constexpr std::string_view previous_header = "x-reminder-previous";
+
 // Returns the value of the header for the reminder's message.
 [[nodiscard]] std::string set(actor_entries& entries, std::string_view name, std::uint64_t mark,
                               bool repeats);

@@ -38,8 +38,34 @@ volatile_timers::due_message volatile_timers::take() {
   waiting_.pop_front();
   const auto found = timers_.find(out.timer);
   found->second.waits = false;
+  found->second.tried = {};
   if (found->second.period == 0) timers_.erase(found);
   return out;
+}
+
+volatile_timers::attempts& volatile_timers::attempts_of_next() {
+  expects(!waiting_.empty(), "a message of a timer waits");
+  return timers_.at(waiting_.front().timer).tried;
+}
+
+const volatile_timers::attempts& volatile_timers::attempts_of_next() const {
+  expects(!waiting_.empty(), "a message of a timer waits");
+  return timers_.at(waiting_.front().timer).tried;
+}
+
+void volatile_timers::retry_next_at(std::int64_t due) {
+  expects(!waiting_.empty(), "a message of a timer waits");
+  auto name = std::move(waiting_.front().timer);
+  waiting_.pop_front();
+  auto& failed = timers_.at(name);
+  order_.erase({failed.due, name});
+  failed.waits = false;
+  failed.due = due;
+  order_.emplace(due, std::move(name));
+}
+
+bool volatile_timers::has_retries() const {
+  return std::ranges::any_of(timers_, [](const auto& one) { return one.second.tried.failed != 0; });
 }
 
 std::optional<std::int64_t> volatile_timers::next_due() const {

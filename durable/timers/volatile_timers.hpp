@@ -2,7 +2,7 @@
 //
 // A plain value; whoever owns it tells it the time. A message stands behind all that was in the mailbox when it fell due,
 // and in front of what comes later. A timer has at most one message waiting: one with a period that falls due again
-// meanwhile is not counted twice.
+// meanwhile is not counted twice. That also holds while its message waits for a retry.
 #pragma once
 
 #include "broker/interfaces/timer_change.hpp"
@@ -26,6 +26,11 @@ public:
   static constexpr std::size_t count_max = 1000;
 
   using due_message = due_timer;
+  // The attempts of one message share this.
+  struct attempts {
+    std::uint16_t failed = 0;
+    std::string idempotency_key{};  // is empty until the first attempt
+  };
 
   // Sets a timer, in the place of one of the same name, or cancels it. What waits of the one before is gone.
   void apply(timer_change change);
@@ -36,6 +41,12 @@ public:
     return waiting_.empty() ? nullptr : &waiting_.front();
   }
   [[nodiscard]] due_message take();
+  // These three concern the next message, which must exist.
+  [[nodiscard]] attempts& attempts_of_next();
+  [[nodiscard]] const attempts& attempts_of_next() const;
+  void retry_next_at(std::int64_t due);
+  // Returns true if a message has failed, and will be tried again.
+  [[nodiscard]] bool has_retries() const;
   // When the next timer falls due, in milliseconds since 1970.
   [[nodiscard]] std::optional<std::int64_t> next_due() const;
 
@@ -51,6 +62,7 @@ private:
     envelope_ptr message;
     std::int64_t due = 0, period = 0;
     bool waits = false;  // a message of it stands in waiting_
+    attempts tried{};
   };
 
   std::map<std::string, timer, std::less<>> timers_;

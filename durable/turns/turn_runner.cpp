@@ -8,10 +8,13 @@
 #include "broker/interfaces/requests.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "durable/kinds/actor_command.hpp"
+#include "durable/state/reminder_marks.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "durable/turns/local_calls.hpp"
 #include "durable/turns/node_turn.hpp"
 #include "durable/turns/remote_turns.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/with_header.hpp"
 
 #include <boost/core/demangle.hpp>
 
@@ -92,8 +95,10 @@ void turn_runner::consume() {
 
 void turn_runner::begin(worker_actor::pointer self, effects& fx) {
   self_ = self;
-  timers_.clear();
-  port_.turns.clear_timers();
+  if (!std::exchange(keeps_timers_, false)) {
+    timers_.clear();
+    port_.turns.clear_timers();
+  }
   armed_ = 0;
   is_pending_ = false;
   handler_->interrupt();
@@ -256,6 +261,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     port_.turns.last_at.store(now, std::memory_order_relaxed);
     if (!went_well) {
       ++port_.turns.failures;
+      keeps_timers_ = true;
       break;
     }
     failures_in_row_ = 0;
@@ -505,6 +511,9 @@ turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::in
   delivery message;
   message.to = own_;
   message.message = due.message;
+  auto& tried = timers_.attempts_of_next();
+  if (tried.idempotency_key.empty()) tried.idempotency_key = random_key(node_);
+  message.attempts = tried.failed;
   outgoing sent;
   auto answer = run(message, sent, {now, stashed_, &timers_, due.timer});
   if (answer.what == message_handler::verdict::pending) {
@@ -516,24 +525,40 @@ turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::in
     pause_turns(now, postponed_delay);
     return turn_end::postponed;
   }
-  port_.turns.on_timer_taken(timers_.take());
-  switch (answer.what) {
-    case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return turn_end::taken;
-    case message_handler::verdict::rejected:
-      node_.log(node_context::severity::warning, port_.described + " rejected the message of its timer '" +
-                                                     due.timer + "', which is discarded: " + answer.why);
-      return turn_end::taken;
-    case message_handler::verdict::pending:
-    case message_handler::verdict::parked:
-    case message_handler::verdict::stashed:
-    case message_handler::verdict::unknown:
-      expects(false, "the message of a timer is not set aside");
-      [[fallthrough]];
-    case message_handler::verdict::failed: break;
+  using verdict = message_handler::verdict;
+  const bool has_failed = answer.what == verdict::failed;
+  expects(has_failed || answer.what == verdict::done || answer.what == verdict::rejected,
+          "the message of a timer is not set aside");
+  const auto rules = port_.rules();
+  const bool keeps_order = rules->retry == mailbox_rules::delayed_retry::disabled;
+  const std::uint32_t failures = tried.failed;
+  if (has_failed && failures < rules->delivery_limit.value_or(UINT32_MAX)) {
+    if (failures < UINT16_MAX) ++tried.failed;
+    const auto delay =
+        answer.retry_delay != 0 ? answer.retry_delay : pause_after(failures, pause_.maximum).count();
+    if (!keeps_order) timers_.retry_next_at(now + delay);
+  } else {
+    port_.turns.on_timer_taken(timers_.take());
+    answer.what == verdict::done ? carry_out(std::move(sent), answer, to, fx)
+                                 : give_up_timer(due.message, answer.why, to, now);
   }
-  failed_ = "the turn of the timer '" + due.timer + "' failed, and its message is discarded: " + answer.why;
-  wait_after_failure(now, 0);
+  if (!has_failed) return turn_end::taken;
+  failed_ = "the turn of the timer " + in_quotes(due.timer) + " failed: " + answer.why;
+  keeps_order&& answer.retry_delay != 0 ? pause_turns(now, std::chrono::milliseconds{answer.retry_delay})
+                                        : wait_after_failure(now, failures);
   return turn_end::failed;
+}
+
+// Only a mailbox can keep a dead letter until its queue exists. The handler rejects the marked message without a turn.
+void turn_runner::give_up_timer(const envelope_ptr& message, const std::string& why, outgoing& to,
+                                std::int64_t now) {
+  constexpr std::size_t reason_size_max = 2000;
+  const auto mark = std::string{reminder_marks::given_up_prefix} + cut_reason(why, reason_size_max);
+  const auto marked = with_header(message, requests::reminder_header, field_value::of_string(mark));
+  // The mailbox is closed only if this node no longer runs the actor, which ends its timers.
+  if (!to.add(port_.origin->journal, port_, marked, now)) return;
+  changed_ = true;
+  box_.demand_batch();
 }
 
 // The turn went well: everything that it sent, changed and set is to be written.
@@ -641,7 +666,7 @@ void turn_runner::tell_of_failures() {
     node_.problems.begin(problem_kind::failing, port_.path, *failed_, node_.clock.date());
     return;
   }
-  if (!is_failing_ || box_.delayed_count() != 0) return;
+  if (!is_failing_ || box_.delayed_count() != 0 || timers_.has_retries()) return;
   // A message that comes again is held while its delivery is written, before it can be taken.
   const bool has_next =
       !to_take_.empty() || (!has_unknown_ && remote_ == nullptr && handler_->functions() == nullptr &&

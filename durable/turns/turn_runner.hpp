@@ -10,7 +10,7 @@
 // order, they wait. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
 // calls of an activity are exempt from that.
 //
-// A successor knows nothing of timers that are not durable, nor of messages that were set aside: these come again.
+// A successor keeps the timers only after a failed turn. Messages that were set aside come again.
 //
 // Ownership   the actor's mailbox owns it; box, port and node outlive it.
 // Threads     the actor's.
@@ -153,6 +153,7 @@ private:
   void note_wait(turn_end end, std::int64_t begun);
   void note_duration(std::int64_t begun, std::int64_t took, bool has_failed);
   turn_end take_timer(effects& fx, outgoing& to, std::int64_t now);
+  void give_up_timer(const envelope_ptr& message, const std::string& why, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
@@ -205,6 +206,7 @@ private:
   bool has_unknown_ = false;  // the same
   bool has_stopped_ = false;  // That problem is of a stopped run.
   bool is_held_back_ = false;
+  bool keeps_timers_ = false;  // The actor restarts because a turn has failed.
   // The node's problems may still list this from before the actor slept.
   actor_trouble slept_trouble_ = actor_trouble::none;
   std::size_t unwritten_ = 0;  // turns that are in no batch yet
