@@ -37,6 +37,19 @@ envelope_ptr message_when_due(const timer_record& timer) {
   return with_header(timer.message, reminder_marks::ask_timeout_header, field_value::of_bool(true));
 }
 
+// Returns true if the mailbox still has the message that this periodic reminder has sent last.
+bool has_previous_message(const node_context& node, const envelope& reminder, mailbox_id mailbox) {
+  const auto headers = decode_table(headers_of(reminder.properties()));
+  const auto* const stored = headers ? headers->find(reminder_marks::previous_header) : nullptr;
+  if (stored == nullptr) return false;
+  const sequence at{static_cast<std::uint64_t>(as_integer(*stored).value_or(0))};
+  const auto found = node.store.load(mailbox, {.where = {at, at}, .count_max = 1, .may_find_none = true});
+  // The mailbox reports damage itself. After a split or a restore, another message may have that sequence.
+  return found && !found->empty() &&
+         requests::options::of(found->front().message->properties()).reminder ==
+             requests::options::of(reminder.properties()).reminder;
+}
+
 // A reminder of a kind that does not run here waits until it does, or for this long.
 constexpr std::chrono::milliseconds unknown_delay{5000};
 // A reminder that its actor is just changing is looked at again after this time.
@@ -116,16 +129,24 @@ private:
     const auto lead = to ? leads.find(to->group) : leads.end();
     if (!to || (node_.others != nullptr && lead == leads.end())) return has_unreachable = true;
     auto& batch = moves[to->group];
-    if (is_announced(timer) || !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to,
-                                          message_when_due(timer), node_.now())) {
+    const auto next = next_by_schedule(*timer.message, now);
+    const bool repeats = timer.period != 0 || next.has_value();
+    // A message that waits for a worker or for its retry stands for all periods until it is handled.
+    const bool sends = !repeats || !has_previous_message(node_, *timer.message, to->id);
+    if (is_announced(timer) || (sends && !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to,
+                                                    message_when_due(timer), node_.now()))) {
       comes_again_soon = true;
       return false;
     }
     timer_write w;
     w.timer = timer;
-    const auto next = next_by_schedule(*timer.message, now);
+    if (const auto& added = batch.writes.transfers;
+        repeats && sends && !added.empty() && added.back().to == to->id) {
+      w.timer.message = with_header(timer.message, reminder_marks::previous_header,
+                                    field_value::of_long(static_cast<std::int64_t>(added.back().at.value)));
+    }
     if (next) w.timer.due = *next;
-    w.cancel = timer.period == 0 && !next;
+    w.cancel = !repeats;
     // Those that were missed while the node was down come once.
     if (timer.period != 0) w.timer.due += ((now - timer.due) / timer.period + 1) * timer.period;
     batch.writes.timers.push_back(std::move(w));

@@ -1,5 +1,6 @@
 // The actor of the durable reminders: when one is due, its message goes to its actor's mailbox in the transaction that
 // takes it off the list, or sets it anew. In a cluster, it leaves those alone whose group another node leads.
+// A periodic reminder has at most one message in the mailbox.
 //
 // It also wakes the actors that sleep with messages, and drives the registry's background work, such as the building of indexes.
 //
