@@ -45,7 +45,7 @@ std::string encode_json(capnp::StructSchema schema, capnp::MessageBuilder& messa
 }
 
 std::string output_json_of_text(std::string_view text) {
-  if (!is_utf8(text)) throw turn_error{"a text in an output must be UTF-8: write whole characters"};
+  if (!is_utf8(text)) throw invalid_value{"a text in an output must be UTF-8: write whole characters"};
   return json_text(boost::json::value(text));
 }
 
@@ -93,7 +93,7 @@ call_options call_options_of(const start_options& given) {
   out.retry_min = time_span{given.retry->first_delay}.value().count();
   out.retry_max = time_span{given.retry->delay_max}.value().count();
   if (out.attempts == 0 || out.retry_min <= 0 || out.retry_max < out.retry_min)
-    throw turn_error{"a call needs at least one attempt, and a first delay between 1 ms and delay_max"};
+    throw invalid_value{"a call needs at least one attempt, and a first delay between 1 ms and delay_max"};
   return out;
 }
 

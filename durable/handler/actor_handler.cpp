@@ -16,6 +16,23 @@
 
 namespace posthorn {
 
+namespace {
+
+// Returns true if a rejection goes to the caller instead of the dead letters.
+bool tells_rejection(const handling::actor_instance& actor, const handling::request& asked) {
+  if (!actor.kind->reads_only_json() || actor.is_answer(asked)) return false;
+  // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
+  return asked.replies_always || (!asked.reply_to.empty() && !actor.node.durable->knows(asked.reply_to));
+}
+
+handling::answer tell_rejection(handling::actor_instance& actor, handling::request& asked,
+                                const std::string& why) {
+  return actor.only_send(
+      asked, [&why](raw_turn& turn) { turn.reply_refusal(turn.caller(), why, raw_turn::reply_way::now); });
+}
+
+}  // namespace
+
 actor_handler::actor_handler(actor_parts parts) : actor_{std::move(parts)} {
   if (actor_.kind->make_remote == nullptr) return;
   actor_.remote = actor_.kind->make_remote(context_for_workers());
@@ -220,19 +237,23 @@ message_handler::answer actor_handler::compute_in_worker(request& asked) {
     waiting_.erase(std::next(waiting_.begin()), waiting_.end());
     return describe(asked);
   });
-  if (result.is == state::ready) return apply_result(asked);
+  if (result.is == state::ready) {
+    auto applied = apply_result(asked);
+    if (!asked.has_invalid_value || !tells_rejection(actor_, asked)) [[likely]]
+      return applied;
+    // The worker's further results build on this turn.
+    actor_.remote->interrupt();
+    actor_.entries.discard_turn();
+    cancel_reservations(asked.sent);
+    asked.sent = {};
+    return tell_rejection(actor_, asked, applied.why);
+  }
   if (result.is == state::needs_commit) actor_.stored.on_key_given();
   if (result.is == state::pending || result.is == state::needs_commit)
     return {.what = verdict::pending, .why = {}, .changed = result.is == state::needs_commit};
   if (result.is == state::dropped) return drop(asked);
-  if (result.is == state::rejected && actor_.kind->reads_only_json() && !actor_.is_answer(asked)) {
-    // An actor names itself as `reply_to` in each message, and waits only if it asks for a reply.
-    if (asked.replies_always || (!asked.reply_to.empty() && !actor_.node.durable->knows(asked.reply_to))) {
-      return actor_.only_send(asked, [&result](raw_turn& turn) {
-        turn.reply_refusal(turn.caller(), result.why, raw_turn::reply_way::now);
-      });
-    }
-  }
+  if (result.is == state::rejected && tells_rejection(actor_, asked))
+    return tell_rejection(actor_, asked, result.why);
   if (result.is == state::poison && message.at != sequence{}) note_poison(asked);
   auto out = actor_.run_turn(asked, [&result](raw_turn& turn, std::span<const std::byte>, body_format) {
     if (result.is == state::failed) throw turn_error{result.why};

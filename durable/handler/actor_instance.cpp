@@ -111,6 +111,9 @@ answer actor_instance::run_turn(request& asked, const actor_kind::handler& handl
   } catch (const run_stopped& e) {
     return ended({.what = verdict::unknown, .why = e.what(), .problem = problem_kind::workflow_stopped});
   } catch (const std::exception& e) {
+    asked.has_invalid_value = dynamic_cast<const invalid_value*>(&e) != nullptr && !kind->is_workflow &&
+                              !kind->is_activity() && !is_internal_actor(name);
+    if (asked.has_invalid_value) return ended(rejected(e.what()));
     return ended({.what = verdict::failed,
                   .why = exception_text(e),
                   .retry_delay = retryable_failure::delay_of(e),
@@ -210,7 +213,13 @@ void actor_instance::derive(raw_turn& turn) {
   const auto& bytes = next ? *next : state.state;
   // Most steps change nothing by which a run is found.
   if (!is_indexed || (has_changed && !(kind->is_workflow && are_indexed_alike(bytes, state.state)))) {
-    update_indexes(*kind, bytes, entries, worker);
+    try {
+      update_indexes(*kind, bytes, entries, worker);
+    } catch (const invalid_value& why) {
+      // If a new release does not accept the stored state, the message is not to blame, and another release may help.
+      if (!has_changed && stored.exists()) throw turn_error{why.what()};
+      throw;
+    }
     if (kind->is_workflow) update_run_index(facts_of_run(bytes), entries);
   }
   if (!has_changed) return;

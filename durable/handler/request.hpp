@@ -38,6 +38,7 @@ struct request : requests::call {
   const actor_kind::handler* handle = nullptr;  // If set, it runs in place of the kind's handler.
   std::chrono::nanoseconds prepared_for{0};     // counts as part of the turn
   bool is_dropped = false;                      // It has missed its deadline.
+  bool has_invalid_value = false;               // Its turn was rejected for an `invalid_value`.
 };
 
 }  // namespace posthorn::handling

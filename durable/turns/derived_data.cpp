@@ -18,10 +18,10 @@ namespace posthorn {
 
 namespace {
 
-turn_error index_failure(const actor_kind& kind, const std::string& name, const std::string& what) {
+std::string index_failure(const actor_kind& kind, const std::string& name, const std::string& what) {
   const auto which = is_list_name(name) ? "the list '" + name.substr(1) : "the index '" + name;
-  return turn_error{joined_reason(which + "' of the kind '" + kind.name + "' " + what,
-                                  "; nothing was changed: fix its function, which must accept every state")};
+  return joined_reason(which + "' of the kind '" + kind.name + "' " + what,
+                       "; nothing was changed: fix its function, which must accept every state");
 }
 
 std::optional<std::string> index_text(const actor_kind& kind, const std::string& name,
@@ -29,7 +29,8 @@ std::optional<std::string> index_text(const actor_kind& kind, const std::string&
   try {
     return remote != nullptr ? remote->index_value(name) : kind.indexes.at(name)(state);
   } catch (...) {
-    throw index_failure(kind, name, joined_reason("threw an exception (" + current_exception_text(), ")"));
+    throw turn_error{
+        index_failure(kind, name, joined_reason("threw an exception (" + current_exception_text(), ")"))};
   }
 }
 
@@ -42,12 +43,13 @@ actor_entries::value index_value(const actor_kind& kind, const std::string& name
                                  const actor_entries& entries) {
   if (!is_list_name(name)) {
     if (text.size() <= actor_entry::key_size_max) return entries.index_value(name, text);
-    throw index_failure(kind, name,
-                        "returned " + std::to_string(text.size()) + " bytes, and the limit is " +
-                            std::to_string(actor_entry::key_size_max));
+    throw invalid_value{index_failure(kind, name,
+                                      "returned " + std::to_string(text.size()) +
+                                          " bytes, and the limit is " +
+                                          std::to_string(actor_entry::key_size_max))};
   }
   const auto entry = list_entry::read(text);
-  if (!entry) throw index_failure(kind, name, entry.error().text);
+  if (!entry) throw invalid_value{index_failure(kind, name, entry.error().text)};
   return entry_bytes(std::string{as_text(entries.index_value(name, entry->value))} +
                      sort_key_of(entry->sort));
 }

@@ -21,6 +21,13 @@ public:
   using turn_error::turn_error;
 };
 
+// The turn has a value that the node never accepts, such as a key that is too long. An actor rejects its message at once.
+// A run keeps its message, because it could not go on without it.
+class invalid_value : public turn_error {
+public:
+  using turn_error::turn_error;
+};
+
 // Thrown by a handler, a step or an activity for which a retry is useless: the message is dead-lettered at once.
 class permanent_failure : public turn_error {
 public:

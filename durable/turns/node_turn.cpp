@@ -1,5 +1,6 @@
 #include "durable/turns/node_turn.hpp"
 
+#include "actors/supervisor.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
@@ -76,6 +77,16 @@ bool may_be_run(const raw_turn& turn, std::string_view name) {
 bool marks_reminders(const raw_turn::parts& turn) {
   return turn.entries != nullptr && !turn.kind.is_workflow && !turn.kind.is_activity() &&
          !is_internal_actor(turn.kind.name);
+}
+
+// A missing kind or queue may still come, but an invalid id stays invalid.
+[[noreturn]] void throw_no_receiver(const node_context& node, std::string_view to) {
+  const auto why = kinds_of(node).why_nowhere(to).text;
+  const auto slash = to.find('/');
+  if (slash != std::string_view::npos && kinds_of(node).find_kind(to.substr(0, slash))) {
+    if (const auto id = to.substr(slash + 1); id.empty() || path_part(id) != id) throw invalid_value{why};
+  }
+  throw turn_error{why};
 }
 
 // The first delayed message of a virtual host declares its scheduler.
@@ -156,7 +167,8 @@ std::int64_t node_turn::now() const noexcept { return p_.node.clock.date_of(p_.w
 
 std::string node_turn::idempotency_key() const {
   if (!own_key_.empty()) return own_key_;
-  // Queries and the messages of volatile timers are in no mailbox, and have only one attempt.
+  if (!p_.when.timer.empty()) return own_key_ = p_.when.timers->attempts_of_next().idempotency_key;
+  // A query is in no mailbox, and has only one attempt.
   if (p_.message.at == sequence{}) return own_key_ = random_key(p_.node);
   return own_key_ = p_.epochs != nullptr ? p_.epochs->key_of(p_.path, p_.mailbox, p_.message)
                                          : idempotency_key_of(p_.path, p_.mailbox, p_.message.at);
@@ -213,7 +225,7 @@ bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return true;
   }
-  if (targets.empty() && must_exist) throw turn_error{kinds_of(p_.node).why_nowhere(to).text};
+  if (targets.empty() && must_exist) throw_no_receiver(p_.node, to);
   // After a start, those who answer may run before the program has added the kind of those who asked.
   if (targets.empty() && message->exchange().empty() && is_stored_actor(p_.node, to)) {
     throw turn_error{"a message is for actor '" + std::string{to} +
@@ -221,7 +233,7 @@ bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view 
   }
   if (is_scheduled(message->properties())) [[unlikely]] {
     if (is_name_of_router(to))
-      throw turn_error{"a message to the router '" + std::string{to} + "' cannot be delayed"};
+      throw invalid_value{"a message to the router '" + std::string{to} + "' cannot be delayed"};
     targets.assign(1, scheduler_for_turn(p_.node));
   }
   send_to(targets, message, must_exist, to);
@@ -262,7 +274,7 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
 
 void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
                           const call_options& options) {
-  if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
+  if (const auto why = options.problem(); !why.empty()) throw invalid_value{why};
   field_table headers;
   options.add_headers(headers);
   headers.add(std::string{requests::call_id_header},
@@ -378,8 +390,8 @@ void node_turn::erase_timer(std::string_view name) { timers_.push_back({std::str
 
 void node_turn::on_stash() {
   if (!p_.when.timer.empty()) {
-    throw turn_error{"the message of the timer '" + std::string{p_.when.timer} +
-                     "' is not in the mailbox and cannot be stashed: set the timer again"};
+    throw invalid_value{"the message of the timer '" + std::string{p_.when.timer} +
+                        "' is not in the mailbox and cannot be stashed: set the timer again"};
   }
   if (p_.when.stashed < p_.kind.stash_max) return;
   const std::string limit = p_.kind.reads_only_json() ? "stashMax" : "stash_max";

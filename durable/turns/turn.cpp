@@ -19,14 +19,14 @@ namespace {
 
 void check_name(std::string_view name, const char* what) {
   if (name.empty()) {
-    throw turn_error{std::string{what} +
-                     " needs a name, which is used to reset and cancel it: it must not be empty"};
+    throw invalid_value{std::string{what} +
+                        " needs a name, which is used to reset and cancel it: it must not be empty"};
   }
   if (name == forget_timer::name || name == recorded_replies::timer_name || name == actor_erasure::timer_name)
-    throw turn_error{"the name '" + std::string{name} + "' is reserved: choose another"};
+    throw invalid_value{"the name '" + std::string{name} + "' is reserved: choose another"};
   if (name.size() > timer_name_size_max) {
-    throw turn_error{std::string{what} + " has a name of " + std::to_string(name.size()) +
-                     " bytes: use at most " + std::to_string(timer_name_size_max)};
+    throw invalid_value{std::string{what} + " has a name of " + std::to_string(name.size()) +
+                        " bytes: use at most " + std::to_string(timer_name_size_max)};
   }
 }
 
@@ -45,35 +45,37 @@ void check_body(const typed_message& m, const std::string& what) {
   const auto checked = m.format == body_format::json
                            ? check_json_depth({reinterpret_cast<const char*>(m.body.data()), m.body.size()})
                            : check_tree(m.body);
-  if (!checked) throw turn_error{what + " of type '" + readable_type(m.type) + "' " + checked.error().text};
+  if (!checked)
+    throw invalid_value{what + " of type '" + readable_type(m.type) + "' " + checked.error().text};
 }
 
 }  // namespace
 
 void check_send_delay(std::chrono::milliseconds delay) {
   if (delay.count() < 0 || delay > requests::delay_max)
-    throw turn_error{"a message cannot be delayed for " + std::to_string(delay.count()) +
-                     " ms: the delay must be from 0 to ten years"};
+    throw invalid_value{"a message cannot be delayed for " + std::to_string(delay.count()) +
+                        " ms: the delay must be from 0 to ten years"};
 }
 
 void raw_turn::check_delay(std::chrono::milliseconds delay, std::string_view name, const char* what) {
   if (delay.count() < 0) {
-    throw turn_error{std::string{what} + " '" + std::string{name} +
-                     "' is in the past: use 0 to fire immediately"};
+    throw invalid_value{std::string{what} + " '" + std::string{name} +
+                        "' is in the past: use 0 to fire immediately"};
   }
   if (delay > delay_max) {
-    throw turn_error{std::string{what} + " '" + std::string{name} +
-                     "' is more than 100 years in the future: do not set it"};
+    throw invalid_value{std::string{what} + " '" + std::string{name} +
+                        "' is more than 100 years in the future: do not set it"};
   }
 }
 
 void raw_turn::check_message(std::string_view exchange, std::string_view key, const typed_message& m) {
   if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max) {
-    throw turn_error{"the name of an exchange or actor exceeds 255 bytes"};
+    throw invalid_value{"the name of an exchange or actor exceeds 255 bytes"};
   }
   if (m.body.size() > envelope::body_size_max) {
-    throw turn_error{"a message of " + std::to_string(m.body.size()) +
-                     " bytes exceeds the maximum message size of " + std::to_string(envelope::body_size_max)};
+    throw invalid_value{"a message of " + std::to_string(m.body.size()) +
+                        " bytes exceeds the maximum message size of " +
+                        std::to_string(envelope::body_size_max)};
   }
   check_body(m, "a message");
 }
@@ -126,8 +128,10 @@ std::optional<calling_user> raw_turn::user() const {
 
 void raw_turn::write_raw(std::string_view output, std::string_view json) {
   const auto& kind = facts_.kind;
-  if (const auto why = problem_of_write(kind.name, kind.outputs, output, json); !why.empty())
+  if (const auto why = problem_of_write(kind.name, kind.outputs, output, json); !why.empty()) {
+    if (kind.outputs.contains(output)) throw invalid_value{why};
     throw turn_error{why};
+  }
   append_output(output, json);
 }
 
@@ -170,9 +174,10 @@ void raw_turn::remind_at_raw(std::string_view reminder, std::int64_t date, const
 void raw_turn::schedule_raw(std::string_view reminder, std::string_view when, const typed_message& m) {
   check_name(reminder, "a schedule");
   const auto schedule = cron_schedule::parse(when);
-  if (!schedule) throw turn_error{schedule.error().text};
+  if (!schedule) throw invalid_value{schedule.error().text};
   const auto first = schedule->next(now());
-  if (!first) throw turn_error{"the schedule '" + std::string{when} + "' specifies a date that never occurs"};
+  if (!first)
+    throw invalid_value{"the schedule '" + std::string{when} + "' specifies a date that never occurs"};
   check_handled(m, "the schedule '" + std::string{reminder} + "'");
   set_reminder(reminder, {.date = first, .schedule = when}, m);
 }
@@ -212,8 +217,8 @@ void raw_turn::every_raw(std::string_view timer, std::chrono::milliseconds perio
   check_name(timer, "a timer");
   check_delay(period, timer, "the period of the timer");
   if (period.count() == 0) {
-    throw turn_error{"the timer '" + std::string{timer} +
-                     "' has a period of 0 ms: use at least 1 ms, or turn.after for a one-shot timer"};
+    throw invalid_value{"the timer '" + std::string{timer} +
+                        "' has a period of 0 ms: use at least 1 ms, or turn.after for a one-shot timer"};
   }
   check_handled(m, "the timer '" + std::string{timer} + "'");
   set_timer(timer, period, /*repeats=*/true, m);
@@ -258,7 +263,7 @@ const event_journal::applier& raw_turn::applier_of(std::string_view type, std::s
 void raw_turn::set_state_bytes(std::vector<std::byte> state, bool handed_out) {
   if (!std::ranges::equal(state, facts_.state)) {
     if (const auto checked = check_stored(state); !checked) {
-      throw turn_error{"the new state of actor '" + facts_.name + "' " + checked.error().text};
+      throw invalid_value{"the new state of actor '" + facts_.name + "' " + checked.error().text};
     }
   }
   new_state_ = std::move(state);

@@ -6,8 +6,8 @@ namespace posthorn {
 
 std::string raw_turn::map_prefix(std::string_view map) {
   if (map.empty() || map.size() > actor_entry::name_size_max || map.find('\0') != std::string_view::npos) {
-    throw turn_error{"the name of a map must have 1 to " + std::to_string(actor_entry::name_size_max) +
-                     " bytes, none of them zero"};
+    throw invalid_value{"the name of a map must have 1 to " + std::to_string(actor_entry::name_size_max) +
+                        " bytes, none of them zero"};
   }
   return actor_entry::map_tag + std::string{map} + '\0';
 }
@@ -15,8 +15,8 @@ std::string raw_turn::map_prefix(std::string_view map) {
 std::string raw_turn::map_key(std::string_view map, std::string_view key) {
   auto out = map_prefix(map);
   if (key.empty() || key.size() > actor_entry::key_size_max) {
-    throw turn_error{"a key of the map '" + std::string{map} + "' has " + std::to_string(key.size()) +
-                     " bytes: use 1 to " + std::to_string(actor_entry::key_size_max)};
+    throw invalid_value{"a key of the map '" + std::string{map} + "' has " + std::to_string(key.size()) +
+                        " bytes: use 1 to " + std::to_string(actor_entry::key_size_max)};
   }
   return out.append(key);
 }
@@ -38,7 +38,7 @@ void raw_turn::check_map_value(std::string_view map, std::span<const std::byte> 
   auto checked = check_stored(value);
   if (value.size() > actor_value_size_max)
     checked = refused("exceeds " + std::to_string(actor_value_size_max) + " bytes");
-  if (!checked) throw turn_error{"a value of the map '" + std::string{map} + "' " + checked.error().text};
+  if (!checked) throw invalid_value{"a value of the map '" + std::string{map} + "' " + checked.error().text};
 }
 
 void node_turn::map_put(std::string_view map, std::string_view key, const typed_message& value) {

@@ -94,7 +94,10 @@ public:
     key_batch_ = 0;
   }
 
-  void interrupt() override { end_task(); }
+  void interrupt() override {
+    end_task();
+    taken_as_.reset();
+  }
   void close() override { channel_.close(); }
   void on_new_release() override {
     indexing_.clear();
@@ -418,8 +421,8 @@ private:
       if (batches_written_ < key_batch_ || (when.box != nullptr && when.box->first_unwritten() <= message.at))
         return false;
       channel_.answer(event, [&](item& value) {
-        value.head["key"] = message.at == sequence{}
-                                ? random_key(actor_.node)
+        value.head["key"] = !when.timer.empty()
+                                ? when.timers->attempts_of_next().idempotency_key
                                 : actor_.epochs->key_of(actor_.state.path, actor_.state.mailbox, message);
       });
       return true;

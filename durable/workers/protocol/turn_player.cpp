@@ -1,6 +1,7 @@
 #include "durable/workers/protocol/turn_player.hpp"
 
 #include "durable/encoding/known_types.hpp"
+#include "durable/encoding/message_tree.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/properties.hpp"
@@ -108,7 +109,7 @@ private:
   void publish(const fields& effect) {
     turn_.publish_raw(short_text(effect, "exchange"), short_text(effect, "routingKey"),
                       effect.has("type") ? message_of(effect)
-                                         : typed_message{{}, effect.json_body("body"), body_format::json});
+                                         : typed_message{{}, json_in(effect, "body"), body_format::json});
   }
 
   void ask(const fields& effect) {
@@ -171,7 +172,7 @@ private:
       throw invalid_item{"the type " + in_quotes(type) +
                          " is reserved: choose one that does not start with 'posthorn.'"};
     if (cpp_flag(effect, "capnp")) return {std::move(type), effect.body("body")};
-    return {std::move(type), effect.json_body("body"), body_format::json};
+    return {std::move(type), json_in(effect, "body"), body_format::json};
   }
 
   [[nodiscard]] bool is_query() const {
@@ -187,7 +188,14 @@ private:
   }
 
   static typed_message result_in(const fields& from, std::string_view name) {
-    return {std::string{requests::result_type}, from.json_body(name), body_format::json};
+    return {std::string{requests::result_type}, json_in(from, name), body_format::json};
+  }
+
+  static std::span<const std::byte> json_in(const fields& from, std::string_view name) {
+    const auto body = from.body(name);
+    if (is_json_body(body)) return body;
+    throw invalid_value{"the field " + in_quotes(name) + " must be JSON of at most " +
+                        std::to_string(json_nesting_max) + " levels, in UTF-8"};
   }
 
   static std::string_view correlation_in(const fields& effect) {
@@ -197,8 +205,8 @@ private:
   static std::string_view short_text(const fields& from, std::string_view name) {
     const auto text = from.text(name);
     if (text.size() > envelope::name_size_max)
-      throw invalid_item{"the field " + in_quotes(name) + " exceeds " +
-                         std::to_string(envelope::name_size_max) + " bytes"};
+      throw invalid_value{"the field " + in_quotes(name) + " exceeds " +
+                          std::to_string(envelope::name_size_max) + " bytes"};
     return text;
   }
 

@@ -1,7 +1,7 @@
 // Plays the result of a worker into a turn.
 //
 // Threads   the handler's.
-// Errors    `turn_error` and `invalid_item` fail the turn.
+// Errors    `invalid_value` rejects the message. Any other `turn_error`, and `invalid_item`, fail the turn.
 #pragma once
 
 #include "durable/workers/protocol/item.hpp"

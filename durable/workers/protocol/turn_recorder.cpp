@@ -77,7 +77,7 @@ void turn_recorder::post_raw(std::string_view to, const typed_message& m, const 
 
 void turn_recorder::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,
                               const call_options& options) {
-  if (const auto why = options.problem(); !why.empty()) throw turn_error{why};
+  if (const auto why = options.problem(); !why.empty()) throw invalid_value{why};
   add(with_message({{"do", "start"},
                     {"to", text(activity)},
                     {"correlation", text(correlation)},

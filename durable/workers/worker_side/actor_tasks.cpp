@@ -112,6 +112,8 @@ private:
       return result_with_reason("rejected", e.what());
     } catch (const permanent_failure& e) {
       return result_with_reason("rejected", e.what());
+    } catch (const invalid_value& e) {
+      return what_ == "turns" ? result_with_reason("rejected", e.what()) : fail(exception_text(e));
     } catch (const retryable_failure& e) {
       return with_retry_delay(fail(exception_text(e)), e);
     } catch (...) {
