@@ -50,6 +50,7 @@ constexpr number_option number_options[] = {
     {"idleAfter", of_stateful, &kind_manifest::idle_after, 0, option_century},
     {"forgetAfter", of_stateful, &kind_manifest::forget_after, 0, option_century},
     {"retention", of_stateful, &kind_manifest::retention, 0, option_century},
+    {"keyRetention", of_stateful, &kind_manifest::key_retention, 1000, option_century},
     {"stashMax", of_stateful, &kind_manifest::stash_max, 0, 1'000'000},
     {"maxLength", of_stateful, &kind_manifest::max_length, 0, INT32_MAX},
     {"heartbeatTimeout", of_activity, &kind_manifest::heartbeat_timeout, 0, option_century},

@@ -78,6 +78,7 @@ struct kind_manifest {
   bool has_tombstones = false;  // This one is for JSON, too.
   output_rules outputs{};       // So are these.
   token_issuer_list token_issuers{};
+  std::int64_t key_retention = 604'800'000;
   friend bool operator==(const kind_manifest&, const kind_manifest&) = default;
 
   // Returns "actor", "workflow" or "activity".

@@ -1,5 +1,6 @@
 #include "client/unconfirmed_messages.hpp"
 
+#include "broker/interfaces/requests.hpp"
 #include "client/amqp_client.hpp"
 #include "durable/state/known_senders.hpp"
 #include "gateway/amqp091/methods.hpp"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr std::string_view direct_replies = "amq.rabbitmq.reply-to";
 constexpr std::chrono::milliseconds wait_probe_interval{1000};
+// A copy of a question may still be on its way at its deadline.
+constexpr std::chrono::milliseconds question_key_slack{60'000};
 constexpr std::size_t probed_messages_max = 256, wait_reasons_max = 4096;
 
 std::string probed_name_of(const light_publish& message) {
@@ -53,7 +56,7 @@ void unconfirmed_messages::add(light_publish message, teller tell, time_point no
   unsent_.insert(id);
 }
 
-// They are the same in each copy. A question has no number: the actor would drop its copy, and nobody would answer that.
+// They are the same in each copy. A question has a key instead of a number, so that its copy gets the first reply.
 std::string unconfirmed_messages::properties_of(const light_publish& message, message_id id) {
   basic_properties properties;
   if (!message.content_type.empty()) properties.content_type = message.content_type;
@@ -64,6 +67,12 @@ std::string unconfirmed_messages::properties_of(const light_publish& message, me
   if (message.is_question) {
     properties.correlation_id = properties.message_id;
     properties.reply_to = std::string{direct_replies};
+    if (may_be_for_actor(message)) {
+      properties.headers->add(std::string{requests::key_header},
+                              field_value::of_string(*properties.message_id));
+      properties.headers->add(std::string{requests::key_retention_header},
+                              field_value::of_long((message.within + question_key_slack).count()));
+    }
   } else if (may_be_for_actor(message)) {
     auto& headers = *properties.headers;
     if (actors_.size() >= actors_max && !actors_.contains(message.key)) actors_.clear();

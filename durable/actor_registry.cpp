@@ -189,6 +189,8 @@ result<void> check_kind(const actor_kind& kind) {
   }
   if (kind.forget_after.count() < 0 || kind.forget_after > std::chrono::years{100})
     return refused("forget_after of the kind '" + name + "' must be between 0 and 100 years");
+  if (kind.key_retention < std::chrono::seconds{1} || kind.key_retention > std::chrono::years{100})
+    return refused("key_retention of the kind '" + name + "' must be between a second and 100 years");
   return kind.shards.is_sharded() ? check_shard_rule(name, kind.shards) : result<void>{};
 }
 

@@ -37,7 +37,7 @@ class call_link;
 // The options of one call. It begins like `run_call_options`. A call refuses an option that it cannot apply.
 struct client_options {
   std::optional<id_reuse> reuse{};  // the policy of a start; nullopt: the kind's
-  std::string key{};  // an idempotency key: for 24 hours, a repeated call returns the first reply
+  std::string key{};                // an idempotency key: for 7 days, a repeated call returns the first reply
   std::optional<time_span>
       within{};  // the time to wait; nullopt: the client's, and no limit for a run's result
   // The actor drops a `call` unless its turn begins within this time. The error then has `error_detail::dropped`.

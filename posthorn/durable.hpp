@@ -256,6 +256,11 @@ public:
     kind_->forget_after = time;
     return std::move(*this);
   }
+  // An actor answers a repeated idempotency key with its first reply for this long. Default: seven days.
+  durable&& key_retention(std::chrono::milliseconds time) {
+    kind_->key_retention = time;
+    return std::move(*this);
+  }
   // Sends each new state to this exchange, with the actor's name as the routing key, or else to this queue or
   // stream. The message is part of the turn, and has the headers `x-actor`, `x-version` and `x-revision`. A forgotten
   // actor sends a default state, or a tombstone, with the header `x-forgotten`.

@@ -5,8 +5,8 @@
 //   (*client)->send<bank::Deposit>("account/anna", [](auto deposit) { deposit.setAmount(7); }).get();
 //
 // When its node dies, hangs or rejects everything, the client fails over to the next address and resends all
-// unconfirmed messages. An actor still handles each sent message only once. A request (`ask`), or a message
-// for a queue or an exchange, may arrive twice. docs/services/cpp-api.md lists the exact guarantees.
+// unconfirmed messages. An actor still handles each message and each request only once. A message for a
+// queue, an exchange or a router may arrive twice. docs/services/cpp-api.md lists the exact guarantees.
 //
 // Ownership   when the client is destroyed, unconfirmed messages fail and its consumers receive nothing more.
 // Threads     any.
@@ -144,8 +144,8 @@ public:
     return link_->publish(made(exchange, key, "", content_type, std::as_bytes(std::span{body})));
   }
 
-  // Sends a request and waits for the reply. If the node is lost, the request is resent, and may be handled
-  // twice.
+  // Sends a request and waits for the reply. If the node is lost, the request is resent. An actor
+  // handles it once, and repeats its reply.
   template <class Question, class Answer, class Fill = detail::no_fields>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,

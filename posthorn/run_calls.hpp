@@ -29,7 +29,7 @@ class client;
 // The options of a start or an update.
 struct run_call_options {
   std::optional<id_reuse> reuse{};  // the policy of a start; nullopt: the kind's
-  std::string key{};  // an idempotency key: for 24 hours, a repeated call returns the first reply
+  std::string key{};                // an idempotency key: for 7 days, a repeated call returns the first reply
   std::chrono::milliseconds within = std::chrono::seconds{20};  // the time to wait for the reply
   std::chrono::milliseconds delay{0};  // The code of a started run begins after this time.
 };

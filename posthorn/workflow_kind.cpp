@@ -125,6 +125,7 @@ void add_to(additions& to, const workflow_parts& parts) {
   auto kind = make_kind(parts.name, workflows::run_schema());
   if (!parts.is_strict) to.failure = not_strict();
   kind->idle_after = parts.idle_after;
+  kind->key_retention = parts.key_retention;
   kind->shards = parts.shards;
   kind->outputs = parts.outputs;
   kind->activity.threads = parts.steps_at_once;

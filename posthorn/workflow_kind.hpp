@@ -41,6 +41,7 @@ struct workflow_parts {
   unsigned steps_at_once = 32;
   output_rules outputs{};
   std::vector<capnp::StructSchema> listed{};  // the signals and updates of its handle
+  std::chrono::milliseconds key_retention = std::chrono::days{7};
 };
 
 void add_to(additions& to, const workflow_parts& parts);
@@ -146,6 +147,11 @@ public:
   // A run is forgotten this long after it has ended, and its name can then start a new one. Default: seven days.
   workflow_kind&& retention(std::chrono::milliseconds time) {
     parts_.retention = time;
+    return std::move(*this);
+  }
+  // A run answers a repeated idempotency key with its first reply for this long. Default: seven days.
+  workflow_kind&& key_retention(std::chrono::milliseconds time) {
+    parts_.key_retention = time;
     return std::move(*this);
   }
   // A run that has waited this long leaves memory, and is replayed when it goes on. Default: one minute.

@@ -21,7 +21,7 @@ import_report* report_in(const access_command& command) {
   return import != nullptr ? import->report.get() : nullptr;
 }
 
-// A member of 0.5.0 could not read the record of a service that names its token issuers.
+// A member of 0.5.0 could not read the record of a service with one of these options.
 result<void> check_for_older_members(const access_command& command) {
   std::vector<const service_manifest*> manifests;
   if (const auto* put = std::get_if<put_release>(&command)) manifests.push_back(put->manifest.get());
@@ -35,6 +35,12 @@ result<void> check_for_older_members(const access_command& command) {
                             [](const auto& kind) { return kind.token_issuers.has_value(); })) {
       return refused("the service " + in_quotes(manifest->service) +
                      " names its token issuers: deploy or import it after all members are upgraded");
+    }
+    if (std::ranges::any_of(manifest->kinds, [](const kind_manifest& kind) {
+          return kind.key_retention != kind.defaults().key_retention;
+        })) {
+      return refused("the service " + in_quotes(manifest->service) +
+                     " sets 'keyRetention': deploy or import it after all members are upgraded");
     }
   }
   return {};

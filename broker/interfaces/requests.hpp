@@ -27,7 +27,8 @@ inline constexpr std::string_view reply_always_header = "x-reply-always";
 // The actor handles one request per key, and answers repetitions with the first reply. It implies the header above.
 inline constexpr std::string_view key_header = "x-idempotency-key";
 inline constexpr std::size_t key_size_max = 200;
-inline constexpr std::chrono::hours key_retention{24};
+// A key that the node or a client library has generated lasts this long at most. A caller's own lasts as its kind says.
+inline constexpr std::chrono::milliseconds generated_key_retention = std::chrono::hours{24};
 // The reply is kept for only this many milliseconds.
 inline constexpr std::string_view key_retention_header = "x-idempotency-ttl";
 // A private key with a TTL may end with a dot and a number. With this header, the caller will not repeat the requests
@@ -49,6 +50,8 @@ inline constexpr std::string_view waits_until_header = "x-waits-until";
 inline constexpr std::string_view received_header = "x-received";
 // A client whose correlation id starts with this polls for a lost reply, so that reply needs no outbox.
 inline constexpr std::string_view polled_prefix = "polled.";
+// A caller whose correlation id starts with this reports success if no reply comes soon. So a conflict is dead-lettered.
+inline constexpr std::string_view unawaited_prefix = "unawaited.";
 inline constexpr std::size_t digest_size = 64;
 // Returns the digest of a user's account name and its key.
 [[nodiscard]] std::string scoped_digest(std::string_view account, std::string_view key);
@@ -69,6 +72,8 @@ inline constexpr std::string_view deadline_header = "x-deadline";
 inline constexpr std::string_view begin_by_header = "x-begin-by";
 // The receiver derives its `idempotency_key()` from this text and the body.
 inline constexpr std::string_view call_id_header = "x-call-id";
+// A message takes its `idempotency_key()` along when it leaves its mailbox unhandled: see durable/turns/key_epochs.hpp.
+inline constexpr std::string_view turn_key_header = "x-turn-key";
 // The error of a step has this header (true) if the receiver has refused the request, and no attempt is running.
 inline constexpr std::string_view refused_header = "x-refused";
 // It has this header (true) if an attempt has refused the request, but an earlier one may have had its effect.
@@ -193,7 +198,7 @@ struct options {
   bool is_refused = false, is_retried = false;
   std::int64_t started_at = 0, cancelled_at = 0, undone_at = 0;
   bool is_reply_only = false, has_shared_key = false, is_not_found = false;
-  std::int64_t key_ttl = 0;      // 0: `key_retention`
+  std::int64_t key_ttl = 0;      // 0: as long as the kind says
   std::int64_t first_open = 0;   // 0: none
   std::int64_t only_run = 0;     // 0: any
   std::int64_t waits_until = 0;  // 0: no receipt will come

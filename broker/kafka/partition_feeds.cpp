@@ -2,8 +2,11 @@
 
 #include "base/backoff.hpp"
 #include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/catalog_port.hpp"
 #include "broker/interfaces/internal_actors.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/subscribed_actor.hpp"
 #include "broker/queues/writing/target_capacity.hpp"
 #include "mailbox/kafka/feed.hpp"
@@ -47,7 +50,14 @@ void partition_feeds::follow(const topology& where, const exchange_state& topic)
   for (const auto& [destination, binding] : feeds_of(where, topic))
     newest[feed_key_tag + std::to_string(feed_id(*binding).value)] = binding;
   for (auto at = all_.begin(); at != all_.end();) {
-    if (const auto& [key, one] = *at++; one.cursor && !newest.contains(key)) remove(key);
+    auto& [key, one] = *at++;
+    if (!one.cursor || newest.contains(key)) continue;
+    if (one.subscribed_type && (one.stored || one.being_stored) && has_stored_subscription(key)) {
+      of_.report(key, {});
+      one = feed{.stored = one.stored, .being_stored = one.being_stored, .is_paused = true};
+    } else {
+      remove(key);
+    }
   }
   for (const auto& [key, binding] : newest) {
     auto& one = all_[key];
@@ -66,6 +76,8 @@ void partition_feeds::start(feed& one, const binding_definition& binding) {
   if (from.where == stream_start::from::time)
     from.value = static_cast<std::uint64_t>(
         std::max<std::int64_t>(0, of_.node.clock.time_of(static_cast<std::int64_t>(from.value))));
+  one.is_paused = false;
+  one.unbound_since.reset();
   one.id = feed_id(binding);
   one.destination = binding.destination;
   one.arguments = binding.arguments;
@@ -87,13 +99,33 @@ void partition_feeds::remove(const std::string& key) {
   all_.erase(removed_.emplace_back(key));
 }
 
+bool partition_feeds::has_stored_subscription(const std::string& key) const {
+  if (of_.node.actors_vhost.lock() != of_.port.origin->vhost.lock()) return false;
+  const auto catalog = of_.node.access->snapshot();
+  binding_definition binding;
+  for (const auto& [name, service] : catalog->services()) {
+    for (const auto& release : service.releases) {
+      for (const auto& kind : release.manifest->kinds) {
+        const auto is_to_topic = [this](const subscription_manifest& one) { return one.topic == of_.topic; };
+        if (std::ranges::none_of(kind.subscriptions, is_to_topic)) continue;
+        binding.destination = kind.name + '/';
+        if (key == feed_key_tag + std::to_string(feed_id(binding).value)) return true;
+      }
+    }
+  }
+  return false;
+}
+
 void partition_feeds::forget_unbound() {
   const auto now = of_.node.now();
   for (auto at = all_.begin(); at != all_.end();) {
     auto& [key, one] = *at++;
     if (one.cursor) continue;
     if (!one.unbound_since) one.unbound_since = now;
-    if (now - *one.unbound_since >= unbound_lifetime) remove(key);
+    if (now - *one.unbound_since < unbound_lifetime) continue;
+    one.unbound_since = now;
+    one.is_paused = has_stored_subscription(key);
+    if (!one.is_paused) remove(key);
   }
 }
 
@@ -171,6 +203,16 @@ std::optional<partition_feeds::obstacle> partition_feeds::forward_subscribed(con
                                                                              const topology& where) {
   const auto id = record.routing_key();
   if (!is_valid_actor_id(one.destination, id)) {
+    const auto vhost = of_.port.origin->vhost.lock();
+    if (!vhost) return obstacle{};
+    const keeping why{keep_reason::no_queue, one.destination,
+                      "the record's key is missing, or cannot be the id of an actor"};
+    switch (keep(of_.node, *vhost, of_.port.origin->journal, write, record, why, of_.node.now())) {
+      case keep_outcome::kept: return std::nullopt;
+      case keep_outcome::not_yet: return obstacle{};
+      case keep_outcome::no_room:
+        break;  // The record stays in its topic, and must not stop all actors of the kind.
+    }
     of_.node.discards.note(discard_cause::invalid_actor_id, where.vhost(), one.destination,
                            "partition " + quoted_name(of_.port.origin->name) + ", key " + quoted_name(id));
     return std::nullopt;
@@ -255,13 +297,15 @@ void partition_feeds::on_answered(bool is_written) {
     const auto position = std::exchange(one.being_stored, std::nullopt);
     if (!position || !is_written) continue;
     one.stored = position;
-    one.cursor->skip_to(*position);
+    if (one.cursor) one.cursor->skip_to(*position);
   }
 }
 
 std::int64_t partition_feeds::needed_from() const noexcept {
   std::int64_t out = INT64_MAX;
-  for (const auto& [key, one] : all_) out = std::min(out, one.cursor ? one.cursor->position() : *one.stored);
+  for (const auto& [key, one] : all_) {
+    if (!one.is_paused) out = std::min(out, one.cursor ? one.cursor->position() : *one.stored);
+  }
   return out;
 }
 

@@ -16,7 +16,8 @@ public:
   // Throws if a stored position is malformed.
   partition_feeds(partition_context& of, log_reads& reads, const partition_records& records);
 
-  // Starts and ends feeds so that they match the bindings and subscriptions of the topic.
+  // Starts and ends feeds so that they match the bindings and subscriptions of the topic. A subscription only pauses
+  // while a stored release has it, so a rollback skips no record.
   void follow(const topology& where, const exchange_state& topic);
   // Moves each feed that waits beyond the end of the log back to it.
   void rewind_to_end();
@@ -44,6 +45,7 @@ private:
     std::optional<std::int64_t> next_try{}, unbound_since{};
     std::int64_t pause = 0;
     std::optional<std::string> subscribed_type{};  // nullopt unless the feed is a kind's subscription
+    bool is_paused = false;  // It keeps its position, but does not hold back the retention.
   };
   // Why a record was not forwarded. Without a reason, its receiver is only busy.
   struct obstacle {
@@ -52,6 +54,7 @@ private:
 
   void start(feed& one, const binding_definition& binding);
   void remove(const std::string& key);
+  [[nodiscard]] bool has_stored_subscription(const std::string& key) const;
   [[nodiscard]] std::int64_t forward(const std::string& key, feed& one, outgoing& write,
                                      const topology& where, std::size_t& size);
   [[nodiscard]] std::optional<obstacle> forward_record(const feed& one, const envelope_ptr& message,

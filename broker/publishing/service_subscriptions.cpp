@@ -2,10 +2,16 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/catalog_port.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/queues/dead_letters/kept_queue.hpp"
+#include "broker/queues/port_factory.hpp"
 #include "broker/queues/topology/vhost_topics.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/working_port.hpp"
+#include "broker/queues/writing/guarded_receivers.hpp"
 #include "broker/queues/writing/subscribed_actor.hpp"
 #include "mailbox/kafka/feed.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "mailbox/routing/id_pattern.hpp"
 
 #include <map>
@@ -36,6 +42,46 @@ binding_ptr feed_of_subscription(const std::string& kind, const subscription_man
   return feed;
 }
 
+// Stands in for the actor of a message whose key names none, and keeps that message. Its `type` is "KIND/".
+struct invalid_id_keeper final : subscribed_actor {
+  using subscribed_actor::subscribed_actor;
+
+  [[nodiscard]] envelope_ptr convert(const envelope& published) const override {
+    return make_kept_letter(*without_private_key(envelope_ptr{&published}),
+                            {keep_reason::no_queue, type, "its routing key cannot be the id of an actor"},
+                            std::chrono::seconds{node.clock.date() / 1000});
+  }
+
+  // Returns null while the queue is being declared, or has no room.
+  [[nodiscard]] std::shared_ptr<queue_port> find_port() const override {
+    const auto vhost = node.actors_vhost.lock();
+    const queue_ptr kept = vhost ? want_kept_queue(node, *vhost) : nullptr;
+    if (!kept) return nullptr;
+    const working_port working{*kept};
+    const std::uint64_t size = working->coming_size + working->ready_size;
+    if (size >= stray_size_max(*port_of(*kept).rules())) return nullptr;
+    return port_of(*kept).shared_from_this();
+  }
+};
+
+// All of these pseudo queues have the same name and id, so a message is kept once.
+queue_ptr invalid_id_queue(node_context& node, const vhost_port& vhost, const std::string& prefix) {
+  const auto to = std::make_shared<const invalid_id_keeper>(node, vhost.keeper, prefix);
+  auto out = std::make_shared<queue_definition>(*vhost.keeper);
+  out->name = "(invalid actor id)";
+  out->of_actor = out->is_subscription = true;
+  auto port = make_forwarding_port(out->id, out->name, [to](queue_message& message) {
+    auto* const batch = std::get_if<publish_batch>(&message);
+    if (batch == nullptr) return false;
+    for (auto& one : batch->messages) one.message = to->convert(*one.message);
+    port_of(*to->mailbox).post(std::move(message));
+    return true;
+  });
+  port->subscriber = to;
+  out->port = std::move(port);
+  return out;
+}
+
 class current_subscriptions final : public actor_subscriptions {
 public:
   current_subscriptions(node_context& node, const access_registry& catalog) : node_{node} {
@@ -59,7 +105,11 @@ public:
       if (key.size() <= envelope::name_size_max && is_valid_actor_id(one.prefix, *id)) {
         out.push_back(subscription_queue(node_, one.prefix + std::string{*id}, one.type));
       } else if (!is_trial) {
-        node_.discards.note(discard_cause::invalid_actor_id, "/", one.prefix, route_detail(exchange, key));
+        if (const auto vhost = node_.actors_vhost.lock(); vhost && is_upgraded_everywhere(node_.schema)) {
+          out.push_back(invalid_id_queue(node_, *vhost, one.prefix));
+        } else {
+          node_.discards.note(discard_cause::invalid_actor_id, "/", one.prefix, route_detail(exchange, key));
+        }
       }
     }
   }

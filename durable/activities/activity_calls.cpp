@@ -176,7 +176,11 @@ public:
     if (!dying_) return letter_fate::dropped;
     dead.message = dying_->request.message;
     dead.failures = dying_->request.attempts;
-    return actor_handler::mark_letter(dead);
+    const auto fate = actor_handler::mark_letter(dead);
+    // The key is that of the call, and not of its offer.
+    if (!dying_->ticket.empty())
+      dead.message = with_turn_key(dead.message, dying_->idempotency_key, actor_.state.path);
+    return fate;
   }
 
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override {

@@ -13,6 +13,7 @@
 #include "durable/encoding/flat_records.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/turns/json_bodies.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/wait_checks.hpp"
 #include "durable/workflow.capnp.h"
@@ -363,6 +364,10 @@ private:
       turn_.reply_error(*caller, why, way, requests::exception_mark::whole);
     }
     field_table headers{{"x-last-death-text", field_value::of_string(why)}};
+    const std::string_view path = turn_.context().path;
+    headers.set(requests::turn_key_header,
+                field_value::of_string(turn_key_mark(call_.idempotency_key,
+                                                     path.substr(0, path.rfind('/') + 1), request().body)));
     if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
     if (leaves_letter)
       turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);

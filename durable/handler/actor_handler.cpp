@@ -9,8 +9,10 @@
 #include "durable/kinds/crash_log.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/served_kind.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "durable/turns/run_indexing.hpp"
 #include "mailbox/message/with_header.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 
 #include <algorithm>
 
@@ -144,7 +146,12 @@ message_handler::answer actor_handler::provide(request& asked, admission& admitt
     case need::turn: return compute(asked, admitted.handle);
     case need::nothing: break;
     case need::duplicate: actor_.node.counters.deduplicated->inc(); break;
-    case need::late_reply: actor_.figures.on_reply_dropped(); break;
+    case need::late_reply:
+      actor_.figures.on_reply_dropped();
+      // The reply may be the only sign that the request has had its effect. A forgotten actor leaves no dead letters.
+      if (is_late_reply(*asked.message.message))
+        return handling::rejected("the reply came after its ask had ended");
+      break;
     case need::unwanted_reply: actor_.figures.on_reply_dropped(); [[fallthrough]];
     case need::outdated_reminder: return actor_.end_if_unborn(asked);
     case need::recorded_reply: return repeat_reply(asked, std::move(admitted.known.value()));
@@ -179,7 +186,7 @@ message_handler::answer actor_handler::repeat_reply(request& asked, recorded_rep
     if (waits) record.add_waiting(std::move(caller));
   });
   if (waits && out.what == verdict::done)
-    actor_.records.record_reply(asked, asked.record_key, std::move(record), asked.key_ttl);
+    actor_.records.record_reply(asked, asked.record_key, std::move(record));
   return out;
 }
 
@@ -393,8 +400,28 @@ void actor_handler::on_batch_written() {
 
 // --- dead letters ---
 
+envelope_ptr actor_handler::with_own_key(sequence at, const envelope_ptr& message) const {
+  // The steps of a run have keys of their own.
+  if (!actor_.epochs || at == sequence{} || actor_.kind->is_workflow) return message;
+  const auto& state = actor_.state;
+  return with_turn_key(
+      message, actor_.epochs->key_of(state.path, state.mailbox, {.at = at, .message = message}), state.path);
+}
+
+bool actor_handler::is_late_reply(const envelope& message) const {
+  const auto& open = actor_.state.questions;
+  return actor_.stored.exists() && handling::is_reply_to_ask(actor_, message) &&
+         std::ranges::find(open, correlation_id_of(message.properties()).value_or("")) == open.end();
+}
+
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
   handling::spare_new_letter(actor_, dead);
+  // The ask of a reply that was sent back has ended, too.
+  if (dead.why == death_reason::rejected && !dead.message->dead_lettered() && is_late_reply(*dead.message)) {
+    dead.message = with_header(dead.message, handled_header, field_value::of_string(actor_.name));
+    return letter_fate::handled;
+  }
+  dead.message = with_own_key(dead.at, dead.message);
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
   // An actor that cannot start tells no run.
@@ -431,6 +458,8 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
   const auto why =
       dead.text.empty() ? "the message was dead-lettered: " + std::string{to_string(dead.why)} : dead.text;
   auto out = actor_.only_send(asked, [&](raw_turn& turn) {
+    if (dead.text == recorded_reply::conflict_reason)
+      return turn.reply_status(turn.caller(), requests::conflict_type, raw_turn::reply_way::now);
     if (dead.why == death_reason::rejected) return reply_rejected(turn, why);
     const bool has_thrown = !dead.text.empty() && dead.text != recorded_replies::redacted_reason;
     turn.reply_error(turn.caller(), why, raw_turn::reply_way::now,
@@ -447,7 +476,7 @@ message_handler::answer actor_handler::take_death(const dead_letter& dead, outgo
     records.erase_received(asked);
     recorded_reply record{recorded_reply::hash_of(*dead.message)};
     record.set_reply(*asked.reply);
-    records.record_reply(asked, key, std::move(record), asked.key_ttl);
+    records.record_reply(asked, key, std::move(record));
   }
   return out;
 }
@@ -483,7 +512,7 @@ bool actor_handler::is_outdated() const {
 }
 
 bool actor_handler::is_removable(std::int64_t now) const {
-  return actor_.stored.is_forgotten() && actor_.end.is_removable(now) &&
+  return actor_.stored.is_forgotten() && actor_.end.is_removable(now) && actor_.records.replies().empty() &&
          !handling::has_traces_to_erase(actor_);
 }
 

@@ -35,6 +35,7 @@ public:
   answer take(const delivery& message, outgoing& sent, const occasion& when) override;
   answer take_death(const dead_letter& dead, outgoing& sent, const occasion& when) override;
   [[nodiscard]] letter_fate mark_letter(dead_letter& dead) const override;
+  [[nodiscard]] envelope_ptr with_own_key(sequence at, const envelope_ptr& message) const override;
   [[nodiscard]] bool is_query(const envelope& message) const override {
     return handling::is_query(actor_, message);
   }
@@ -97,6 +98,7 @@ private:
   answer take_deferred_reply(request& asked, std::string_view key);
   answer compute(request& asked, const actor_kind::handler* handle);
   answer drop(request& asked);
+  [[nodiscard]] bool is_late_reply(const envelope& message) const;
 
   // These are only for code in workers.
   answer take_remote(const delivery& message, outgoing& sent, const occasion& when);

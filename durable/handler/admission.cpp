@@ -60,8 +60,10 @@ private:
       out_.records_reply = !is_poll;
       return is_poll ? need::poll_status : by_content();
     }
-    // No reply can tell the sender, so the message must not vanish.
-    if (!is_poll && asked_.reply_to.empty() && known->conflicts_with(message_))
+    // No reply is sure to tell the sender, so the message must not vanish.
+    const bool is_unawaited =
+        asked_.reply_to.empty() || asked_.correlation.starts_with(requests::unawaited_prefix);
+    if (!is_poll && is_unawaited && known->conflicts_with(message_))
       return refuse(std::string{recorded_reply::conflict_reason});
     const bool is_foreign = key.starts_with(requests::private_key_prefix) && has_come_indirectly(message_);
     return is_foreign ? need::nothing : need::recorded_reply;

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t state_with_replies_max = std::size_t{8} << 10;
 // A line becomes an entry if its receipt has not come this many milliseconds after its caller's deadline.
 constexpr std::int64_t receipt_wait_max = 60'000;
-constexpr std::int64_t reply_retention = std::chrono::milliseconds{requests::key_retention}.count();
+constexpr std::int64_t generated_retention = requests::generated_key_retention.count();
 
 // No client can send this key, and no digest has a dot at that place.
 std::string key_of_sender(std::string_view name) {
@@ -100,13 +100,22 @@ void request_records::record_turn(const request& asked, const std::optional<reco
   }
   if (former) record.expires_at = former->expires_at;
   if (former || !record_as_line(asked, record, may_wait_in_line))
-    record_reply(asked, asked.record_key, std::move(record), asked.key_ttl);
+    record_reply(asked, asked.record_key, std::move(record));
 }
 
-void request_records::record_reply(const request& asked, std::string_view key, recorded_reply record,
-                                   std::int64_t ttl) {
+void request_records::record_reply(const request& asked, std::string_view key, recorded_reply record) {
+  const auto ttl = asked.key_ttl == 0 && asked.waits_until != 0 ? generated_retention : asked.key_ttl;
+  put_entry(asked, key, std::move(record), ttl);
+}
+
+// A kind that keeps its callers' keys only briefly must not shorten the keys with which clients repeat their calls.
+void request_records::put_entry(const request& asked, std::string_view key, recorded_reply record,
+                                std::int64_t ttl) {
+  const std::int64_t of_kind = actor_.kind->key_retention.count();
+  const auto retention = ttl == 0 ? of_kind : std::min(ttl, std::max(of_kind, generated_retention));
+  record.ttl = ttl;
   if (recent_.erase(key)) actor_.stored.mark_changed();
-  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now, ttl);
+  replies_.put(key, std::move(record), asked.sent.writes, asked.when.now, retention);
   if (actor_.stored.is_forgotten()) plan_removal(asked.sent, asked.when.now);
 }
 
@@ -120,7 +129,7 @@ bool request_records::record_as_line(const request& asked, const recorded_reply&
     return false;
   if (is_in_session) recent_.erase_ended(asked.record_key, asked.first_open);
   if (!record.is_json || !actor_.stored.exists()) return false;
-  const auto ttl = is_in_session ? std::min(asked.key_ttl, reply_retention) : reply_retention;
+  const auto ttl = is_in_session ? std::min(asked.key_ttl, generated_retention) : generated_retention;
   recent_replies::reply line{std::string{asked.record_key}, record.request, now + ttl, record.type,
                              record.body};
   if (!is_in_session || record.type.empty()) {
@@ -146,14 +155,15 @@ void request_records::record_deferred(const request& asked, std::string_view key
   const auto now = asked.when.now;
   if (const auto* const line = recent_.find(key);
       line != nullptr && now < line->waits_until && record.is_json) {
-    recent_replies::reply next{line->key,   record.request, now + reply_retention,
+    recent_replies::reply next{line->key,   record.request, now + generated_retention,
                                record.type, record.body,    line->waits_until};
     recent_.erase(key);
     actor_.stored.mark_changed();
     if (recent_.add(std::move(next))) return;
   }
-  // The TTL of the message that has caused the reply does not apply to it.
-  record_reply(asked, key, std::move(record), /*ttl=*/0);
+  // The TTL of the message that has caused the reply does not apply to it, and the caller may fetch it much later.
+  const auto ttl = record.ttl == 0 ? record.ttl : std::max(record.ttl, generated_retention);
+  put_entry(asked, key, std::move(record), ttl);
 }
 
 void request_records::move_to_entries(const std::vector<recent_replies::reply>& lines, outgoing& to,
@@ -198,7 +208,8 @@ bool request_records::erase_digests(std::string_view digests, outgoing& to) {
 void request_records::plan_removal(outgoing& to, std::int64_t now, std::int64_t retention) {
   if (actor_.port.is_replicated())
     retention = std::max(retention, forget_timer::replicated_retention.count());
-  if (!replies_.empty()) retention = std::max(retention, reply_retention);
+  // The timer is set again for as long as a record is left.
+  if (!replies_.empty()) retention = std::max(retention, generated_retention);
   actor_.end.on_forgotten(to.writes, now, std::max(now + retention, senders_.needed_until()));
 }
 

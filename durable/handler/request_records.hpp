@@ -51,7 +51,7 @@ public:
   // record without a session may be a line.
   void record_turn(const request& asked, const std::optional<recorded_reply>& former, bool may_wait_in_line);
   // The record becomes an entry.
-  void record_reply(const request& asked, std::string_view key, recorded_reply record, std::int64_t ttl);
+  void record_reply(const request& asked, std::string_view key, recorded_reply record);
   void record_deferred(const request& asked, std::string_view key, recorded_reply record);
 
   // Erases the records whose replies the request acknowledges.
@@ -73,6 +73,7 @@ public:
 private:
   [[nodiscard]] bool record_as_line(const request& asked, const recorded_reply& record,
                                     bool may_wait_in_line);
+  void put_entry(const request& asked, std::string_view key, recorded_reply record, std::int64_t ttl);
   void move_to_entries(const std::vector<recent_replies::reply>& lines, outgoing& to, std::int64_t now);
   bool erase_digests(std::string_view digests, outgoing& to);
 

@@ -73,13 +73,13 @@ void set_traces_timer(const actor_instance& actor, outgoing& sent, std::int64_t 
 void begin_erasing_traces(actor_instance& actor, const request& asked, sequence last_message) {
   // A member of the previous release would overlook the emptied replies, and remove the actor with their keys.
   if (is_internal_actor(actor.name) || !is_upgraded_everywhere(actor.node.schema)) return;
-  const auto until = asked.when.now + std::chrono::milliseconds{requests::key_retention}.count();
-  const bool has_more = actor.records.replies().erase_contents(until, asked.sent.writes);
-  if (has_more || has_traces_to_erase(actor) ||
+  // An earlier release may have kept its replies for longer, so the kind cannot tell when the last one expires.
+  auto& replies = actor.records.replies();
+  const auto until = replies.erase_contents(INT64_MAX, asked.sent.writes) ? replies.last_expiry() : 0;
+  if (until != 0 || has_traces_to_erase(actor) ||
       find_letters(actor.port, actor.kind->dead_letter_queue(), asked.when.box) !=
           letter_whereabouts::nowhere)
-    open_trace_erasure{random_id(actor.node), last_message, has_more ? until : 0}.store(actor.entries,
-                                                                                        asked.sent.writes);
+    open_trace_erasure{random_id(actor.node), last_message, until}.store(actor.entries, asked.sent.writes);
 }
 
 answer erase_traces(actor_instance& actor, const request& asked) {

@@ -190,6 +190,8 @@ struct actor_kind {
   std::shared_ptr<const std::vector<hook>> hooks{};  // those of its service; null if there are none
   output_rules outputs{};
   token_issuer_list token_issuers{};
+  std::chrono::milliseconds key_retention =
+      std::chrono::days{7};  // of the replies to callers' idempotency keys
 
   // Returns `refused` if it lacks a handler for one of these.
   [[nodiscard]] result<void> check_handle() const;

@@ -16,6 +16,7 @@
 #include "durable/turns/remote_turns.hpp"
 #include "durable/turns/turn_runner.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 
 #include <caf/detail/scope_guard.hpp>
 
@@ -530,7 +531,11 @@ private:
 
   // An operator may take out what waits for its turn, too. The actor may have failed on just that, and tries again at once.
   void handle(repair& message) {
-    if (std::holds_alternative<take_messages>(message.order->what)) {
+    if (auto* const taking = std::get_if<take_messages>(&message.order->what)) {
+      for (auto& one : taking->picks) {
+        if (one.copy && one.copy->routing_key() == parking_queue)
+          one.copy = turns_.handler().with_own_key(one.at, one.copy);
+      }
       noted_.give_all_back(box_);
       turns_.give_back_all(fx());
       turns_.give_back_unknown(fx());

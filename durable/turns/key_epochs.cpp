@@ -7,6 +7,7 @@
 #include "durable/turns/stop_times.hpp"
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/message/with_header.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <sodium.h>
@@ -32,6 +33,17 @@ std::string key_digest(const std::string& name, std::span<const std::byte> body 
   crypto_generichash_final(&state, hash.data(), hash.size());
   std::array<char, 2 * hash.size() + 1> text{};
   return sodium_bin2hex(text.data(), text.size(), hash.data(), hash.size());
+}
+
+// Returns an empty text unless the message has brought its key back to this receiver.
+std::string_view returned_turn_key(std::string_view path, const envelope& message) {
+  const auto mark = text_in_table(headers_of(message.properties()), requests::turn_key_header);
+  if (mark.empty()) return {};
+  const auto key = mark.substr(0, mark.rfind('.'));
+  for (const auto receiver : {path, path.substr(0, path.rfind('/') + 1)}) {
+    if (mark == turn_key_mark(key, receiver, message.body())) return key;
+  }
+  return {};
 }
 
 key_epochs stored_epochs(const node_context& node, group_id group) {
@@ -60,7 +72,18 @@ void add_epoch(node_context& node, journal& writes, key_epochs& epochs, sequence
 
 }  // namespace
 
+std::string turn_key_mark(std::string_view key, std::string_view receiver, std::span<const std::byte> body) {
+  return std::string{key} + '.' + key_digest(std::string{receiver}.append(1, ' ').append(key), body);
+}
+
+envelope_ptr with_turn_key(const envelope_ptr& message, std::string_view key, std::string_view receiver) {
+  return with_header(message, requests::turn_key_header,
+                     field_value::of_string(turn_key_mark(key, receiver, message->body())));
+}
+
 std::string key_epochs::key_of(const std::string& path, mailbox_id mailbox, const delivery& message) const {
+  if (const auto returned = returned_turn_key(path, *message.message); !returned.empty())
+    return std::string{returned};
   // With the body, a dead letter that an operator has edited is another call.
   if (const auto id = requests::options::of(message.message->properties()).call_id; !id.empty())
     return key_digest(path.substr(0, path.rfind('/') + 1) + id, message.message->body());

@@ -6,6 +6,8 @@
 // for their keys. Messages from before the first epoch keep the keys of version 0.3.
 //
 // A call of an activity instead carries an id from its caller, which survives a move to another mailbox.
+// Any other message gets its key as a header when it is dead-lettered or parked. That header counts only for the same
+// receiver and the same body, so an edited or redirected message is another one.
 //
 // Threads   any: the epochs do not change after `begin_key_epoch`.
 #pragma once
@@ -14,6 +16,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +44,14 @@ struct key_epochs {
   [[nodiscard]] std::string key_of(const std::string& path, mailbox_id mailbox,
                                    const delivery& message) const;
 };
+
+// Returns the value of `requests::turn_key_header`. `receiver` is the path of an actor, or its part up to the last slash
+// for all queues of an activity.
+[[nodiscard]] std::string turn_key_mark(std::string_view key, std::string_view receiver,
+                                        std::span<const std::byte> body);
+// Returns a copy of the message with that header.
+[[nodiscard]] envelope_ptr with_turn_key(const envelope_ptr& message, std::string_view key,
+                                         std::string_view receiver);
 
 // Call one of these before the first actor wakes in the journal. `waiting` covers the sequences of all stored
 // messages of actors.

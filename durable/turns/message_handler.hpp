@@ -122,6 +122,10 @@ public:
   enum class letter_fate : std::uint8_t { unhandled, handled, dropped };
   // Decides about a message that is about to be dead-lettered, and marks it if a workflow handles its failure.
   [[nodiscard]] virtual letter_fate mark_letter(dead_letter&) const { return letter_fate::unhandled; }
+  // Returns the copy of a message that leaves the mailbox unhandled, with the idempotency key of its turns.
+  [[nodiscard]] virtual envelope_ptr with_own_key(sequence, const envelope_ptr& message) const {
+    return message;
+  }
   // Like a turn, for a message that has just been dead-lettered. It cannot fail.
   virtual answer take_death(const dead_letter&, outgoing&, const occasion&) {
     return {.why = {}, .changed = false};

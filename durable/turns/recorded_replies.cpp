@@ -53,6 +53,7 @@ std::string stored_reply_key(const actor_entries& entries, std::string_view key)
 recorded_reply recorded_reply::of(const recent_replies::reply& line) {
   if (line.type != recent_replies::deferred_type) return {line.request, line.type, line.body};
   recorded_reply out{line.request};
+  out.ttl = requests::generated_key_retention.count();
   if (auto caller = reply_address::parse(line.body)) out.waiting.push_back(std::move(*caller));
   return out;
 }
@@ -93,6 +94,7 @@ std::optional<recorded_reply> recorded_replies::find(std::string_view key) const
     const auto text = as_string(value).value_or("");
     if (name == "request") out.request = static_cast<std::uint64_t>(as_integer(value).value_or(0));
     if (name == "expires") out.expires_at = as_integer(value).value_or(0);
+    if (name == "ttl") out.ttl = as_integer(value).value_or(0);
     if (name == "type") out.type = text;
     if (name == "body") out.body = text;
     if (name == "json") out.is_json = as_bool(value).value_or(true);
@@ -108,14 +110,15 @@ std::optional<recorded_reply> recorded_replies::find(std::string_view key) const
 }
 
 void recorded_replies::put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now,
-                           std::int64_t ttl) {
+                           std::int64_t retention) {
   const auto first = first_expiry();
   const auto stored_key = stored_reply_key(entries_, key);
   const bool was_recorded = record.expires_at != 0;
   if (was_recorded) entries_.set(expiry_key(record, stored_key), std::nullopt);
   record.is_emptied = false;
-  record.expires_at = now + (record.type.empty() ? pending_retention : requests::key_retention).count();
-  if (ttl != 0 && !record.type.empty()) record.expires_at = std::min(record.expires_at, now + ttl);
+  record.expires_at =
+      now + (record.type.empty() ? std::max<std::int64_t>(pending_retention.count(), retention) : retention);
+  if (!record.type.empty()) record.ttl = 0;
   const auto expires_at = record.expires_at;
   store(stored_key, std::move(record));
   entries_.commit_turn(to);
@@ -135,6 +138,7 @@ void recorded_replies::store(const std::string& stored_key, recorded_reply recor
                      {"json", field_value::of_bool(record.is_json)},
                      {"waiting", field_value::of_array(std::move(waiting))}};
   if (record.is_emptied) fields.add("emptied", field_value::of_bool(true));
+  if (record.ttl != 0) fields.add("ttl", field_value::of_long(record.ttl));
   std::string encoded;
   encode_table(fields, encoded);
   const auto table = std::as_bytes(std::span{encoded}).subspan(4);  // without its length
@@ -214,6 +218,17 @@ bool recorded_replies::erase_contents(std::int64_t until, atomic_writes& to) {
   }
   entries_.commit_turn(to);
   return has_emptied && page.size() == expired_at_once_max && expiry_in(page.back()) <= until;
+}
+
+// Entries can only be read forwards, so the time is found bit by bit.
+std::int64_t recorded_replies::last_expiry() const {
+  constexpr std::int64_t highest_bit = std::int64_t{1} << 46;  // over 2,000 years
+  recorded_reply probe;
+  for (auto bit = highest_bit; bit != 0; bit /= 2) {
+    probe.expires_at += bit;
+    if (entries_.page({expiry_tag}, expiry_key(probe, ""), 1).empty()) probe.expires_at -= bit;
+  }
+  return probe.expires_at;
 }
 
 void recorded_replies::set_timer(atomic_writes& to, std::int64_t now) const {

@@ -30,6 +30,7 @@ struct recorded_reply {
   std::vector<reply_address> waiting{};
   std::int64_t expires_at = 0;
   bool is_emptied = false;  // by `erase_contents`
+  std::int64_t ttl = 0;     // of the request, until it has its reply; 0: as long as the kind says
 
   [[nodiscard]] static recorded_reply of(const recent_replies::reply& line);
   [[nodiscard]] static std::uint64_t hash_of(const envelope& request);
@@ -54,9 +55,9 @@ public:
       : entries_{entries}, path_{path}, recent_{recent} {}
 
   [[nodiscard]] std::optional<recorded_reply> find(std::string_view key) const;
-  // These commit the changed entries to `to`. A `ttl` shortens the time for which a reply is kept.
+  // These commit the changed entries to `to`. A reply is kept for `retention`, and a request without one at least as long.
   void put(std::string_view key, recorded_reply record, atomic_writes& to, std::int64_t now,
-           std::int64_t ttl = 0);
+           std::int64_t retention);
   // Returns false if the key has no entry. The last entry takes the timer with it.
   bool erase(std::string_view key, atomic_writes& to);
   // Erases a batch of expired records, and sets the timer for the next.
@@ -67,6 +68,8 @@ public:
   // Erases the content of a batch of replies that expire up to `until`. Their keys stay, and so do requests that have no reply
   // yet. It handles each reply once, however often it is called. Returns true if more may be left.
   [[nodiscard]] bool erase_contents(std::int64_t until, atomic_writes& to);
+  // Returns the latest expiry of the records that still have their content, or 0. It takes some dozen reads.
+  [[nodiscard]] std::int64_t last_expiry() const;
   // Sets the timer again, after all timers of the actor were cancelled.
   void set_timer(atomic_writes& to, std::int64_t now) const;
   [[nodiscard]] bool empty() const { return !first_expiry(); }

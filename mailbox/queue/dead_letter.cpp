@@ -158,6 +158,20 @@ bool is_handled(const envelope& dead_letter) {
   return headers && headers->find(handled_header) != nullptr;
 }
 
+bool is_late_reply_to(const envelope& dead_letter, std::string_view actor) {
+  return !actor.empty() && text_in_table(headers_of(dead_letter.properties()), handled_header) == actor;
+}
+
+envelope_ptr with_expiration(const envelope_ptr& dead_letter, std::chrono::milliseconds ttl) {
+  auto properties = decode_properties(dead_letter->properties());
+  if (!properties) return dead_letter;
+  properties->expiration = std::to_string(ttl.count());
+  std::string encoded;
+  encode_properties(*properties, encoded);
+  if (encoded.size() > envelope::properties_size_max) return dead_letter;
+  return copy_envelope(*dead_letter, {.properties = std::as_bytes(std::span{encoded})});
+}
+
 std::optional<std::string> last_queue_of(const envelope& dead_letter) {
   const auto headers = decode_table(headers_of(dead_letter.properties()));
   if (!dead_letter.dead_lettered() || !headers) return std::nullopt;

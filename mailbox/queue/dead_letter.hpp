@@ -66,9 +66,17 @@ struct death {
 [[nodiscard]] result<envelope_ptr> make_dead_letter(const envelope& message, const death& event);
 
 // A dead letter with this header was a step of a workflow, and its run was told of the failure. The value is the
-// name of that run. Such a letter needs no attention, and is not sent back.
+// name of that run. Such a letter needs no attention, and is not sent back. The late reply to an ask has the
+// name of the asking actor, which has handled the timeout.
 inline constexpr std::string_view handled_header = "x-handled-by";
 [[nodiscard]] bool is_handled(const envelope& dead_letter);
+
+// Returns true if the message is such a reply to this actor.
+[[nodiscard]] bool is_late_reply_to(const envelope& dead_letter, std::string_view actor);
+// Timeouts are normal, so these letters expire.
+inline constexpr std::chrono::milliseconds late_reply_retention = std::chrono::hours{24};
+// Returns the letter itself if its properties are unreadable, or would become too large.
+[[nodiscard]] envelope_ptr with_expiration(const envelope_ptr& dead_letter, std::chrono::milliseconds ttl);
 
 // The queue that gave this message up last; none: it is no dead letter.
 [[nodiscard]] std::optional<std::string> last_queue_of(const envelope& dead_letter);

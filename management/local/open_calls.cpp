@@ -8,6 +8,7 @@
 #include "durable/kinds/actor_command.hpp"
 #include "durable/requests/call_envelope.hpp"
 #include "durable/turns/key_epochs.hpp"
+#include "durable/turns/recorded_replies.hpp"
 #include "gateway/core/requester.hpp"
 #include "management/local/node_publish_get.hpp"
 
@@ -133,17 +134,32 @@ void open_calls::start(broker& running, http::actor_call call, completion done) 
   if (call.waits_for != call_goal::confirm) {
     properties.reply_to = port_->address();
     properties.correlation_id = correlation_of_call(id, needs_receipt);
+    if (call.waits_for == call_goal::status) properties.correlation_id->insert(0, requests::unawaited_prefix);
+  } else if (call.is_key_generated) {
+    headers.add(std::string{requests::key_retention_header},
+                field_value::of_long(requests::generated_key_retention.count()));
   }
-  route_publish(running, std::move(call.message), [self = shared_from_this(), id](routed_publish routed) {
-    self->send(id, std::move(routed));
-  });
+  route_publish(running, std::move(call.message),
+                [self = shared_from_this(), id, goal = call.waits_for](routed_publish routed) {
+                  self->send(id, goal, std::move(routed));
+                });
 }
 
-void open_calls::send(call_id id, routed_publish routed) {
+void open_calls::send(call_id id, call_goal goal, routed_publish routed) {
   const nested_shared_lock working{working_};
   if (is_closed_) return;
   if (routed.refused) return refuse(id, std::move(*routed.refused));
   if (routed.queues.empty()) return refuse(id, {refusal::kind::not_found, "no actor can have this name"});
+  // A conflict that the actor finds leaves a dead letter.
+  if (goal == call_goal::status && is_known_conflict(*node_, *routed.message)) {
+    constexpr std::string_view body = "{}";
+    std::unique_lock held{mutex_};
+    const auto step = calls_.reject(id);
+    held.unlock();
+    if (step)
+      step.call->done(make_call_envelope({.type = requests::conflict_type}, std::as_bytes(std::span{body})));
+    return;
+  }
   const auto to = receiving_port(*node_, *routed.queues.front());
   // A thread that is woken may preempt this one, which must hold no lock then. The I/O thread wakes the actors of several
   // calls together.
@@ -209,6 +225,8 @@ void open_calls::on_reply(const envelope_ptr& message) {
   if (answer.correlation.starts_with(requests::polled_prefix)) {
     if (answer.is_pending()) return;
     answer.correlation.remove_prefix(requests::polled_prefix.size());
+  } else if (answer.correlation.starts_with(requests::unawaited_prefix)) {
+    answer.correlation.remove_prefix(requests::unawaited_prefix.size());
   }
   const auto now = node_->now();
   std::unique_lock held{mutex_};

@@ -43,7 +43,7 @@ private:
   using call_id = std::uint64_t;
 
   void open(broker& running);
-  void send(call_id id, routed_publish routed);
+  void send(call_id id, call_goal goal, routed_publish routed);
   void send_poll(const envelope_ptr& poll);
   void send_receipts(std::int64_t due_by);
 

@@ -66,6 +66,8 @@ bool empties_whole(const http::move_order& order) {
 }
 
 std::string why_handled(const envelope& dead_letter) {
+  if (is_late_reply_to(dead_letter, last_queue_of(dead_letter).value_or("")))
+    return "it is a late reply, and its actor has handled the timeout instead";
   const auto by = text_in_table(headers_of(dead_letter.properties()), handled_header);
   if (!by.starts_with(std::string{schedule_kind} + '/'))
     return "its workflow has handled the failure: retry the run instead";

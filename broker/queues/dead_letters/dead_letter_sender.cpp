@@ -158,7 +158,9 @@ private:
     event.failures = std::max(dead_.failures, dead_.message->failures());
     event.text = dead_.text;
     if (rules_.dead_letter_routing_key) event.routing_key = *rules_.dead_letter_routing_key;
-    return make_dead_letter(*message_, event);
+    auto letter = make_dead_letter(*message_, event);
+    if (!letter || port_.path.empty() || !is_late_reply_to(*message_, event.queue)) return letter;
+    return with_expiration(*letter, late_reply_retention);
   }
 
   [[nodiscard]] letter_targets targets_of(const topology& where, const envelope& letter) const {

@@ -34,8 +34,8 @@ std::shared_ptr<queue_port> subscribed_actor::find_port() const {
 }
 
 queue_ptr subscription_queue(node_context& node, std::string actor, std::string type) {
-  const auto to = std::make_shared<const subscribed_actor>(
-      subscribed_actor{node, actor_definition(node, std::move(actor)), std::move(type)});
+  const auto to = std::make_shared<const subscribed_actor>(node, actor_definition(node, std::move(actor)),
+                                                           std::move(type));
   auto out = std::make_shared<queue_definition>(*to->mailbox);
   auto port = make_forwarding_port(out->id, out->name,
                                    [to](queue_message& message) { return pass_to_subscriber(*to, message); });

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn {
 
@@ -17,13 +18,19 @@ struct node_context;
 struct queue_port;
 
 struct subscribed_actor {
+  subscribed_actor(node_context& on, queue_ptr to, std::string as)
+      : node{on}, mailbox{std::move(to)}, type{std::move(as)} {}
+  virtual ~subscribed_actor() = default;
+  subscribed_actor(const subscribed_actor&) = delete;
+  subscribed_actor& operator=(const subscribed_actor&) = delete;
+
   node_context& node;
   queue_ptr mailbox;  // It takes converted messages.
   std::string type;
 
-  [[nodiscard]] envelope_ptr convert(const envelope& published) const;
+  [[nodiscard]] virtual envelope_ptr convert(const envelope& published) const;
   // Wakes the actor. Returns null if this node does not know its kind.
-  [[nodiscard]] std::shared_ptr<queue_port> find_port() const;
+  [[nodiscard]] virtual std::shared_ptr<queue_port> find_port() const;
 };
 
 [[nodiscard]] queue_ptr subscription_queue(node_context& node, std::string actor, std::string type);

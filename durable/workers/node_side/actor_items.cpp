@@ -19,7 +19,8 @@ bool is_for_node(std::string_view header) {
          header == requests::received_header || header == requests::first_open_header ||
          header == requests::key_retention_header || header == requests::reply_always_header ||
          header == requests::optional_header || header == sender_number::sender_header ||
-         header == sender_number::number_header || header == requests::begin_by_header;
+         header == sender_number::number_header || header == requests::begin_by_header ||
+         header == requests::turn_key_header;
 }
 
 void add_headers(const envelope& message, boost::json::object& to) {

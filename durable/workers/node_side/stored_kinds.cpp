@@ -51,6 +51,7 @@ void set_stored_options(const kind_manifest& from, actor_kind& to) {
   to.is_strictly_ordered = from.is_strictly_ordered;
   to.idle_after = milliseconds{from.idle_after};
   to.forget_after = milliseconds{from.forget_after};
+  to.key_retention = milliseconds{from.key_retention};
   to.stash_max = static_cast<std::size_t>(from.stash_max);
   to.supervision.back_off.minimum = milliseconds{from.retry_min};
   to.supervision.back_off.maximum = milliseconds{from.retry_max};

@@ -85,6 +85,7 @@ void describe_mailboxes(const actor_kind& kind, kind_manifest& to) {
   to.retry_jitter_percent = std::llround(pause.jitter * 100);
   to.is_strictly_ordered = kind.is_strictly_ordered;
   to.idle_after = kind.idle_after.count();
+  to.key_retention = kind.key_retention.count();
   to.max_length = static_cast<std::int64_t>(kind.rules.length_max.value_or(0));
   if (kind.rules.message_ttl) to.message_ttl = kind.rules.message_ttl->count();
   to.dead_letter_exchange = kind.rules.dead_letter_exchange;

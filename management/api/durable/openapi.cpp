@@ -41,7 +41,7 @@ constexpr std::string_view openapi_frame = R"({
     "reuse": {"name": "reuse", "in": "query", "schema": {"$ref": "#/components/schemas/IdReuse"}},
     "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
                        "schema": {"type": "string", "minLength": 1, "maxLength": 200},
-                       "description": "For 24 hours, a repeated key returns the first reply and has no second effect."}},
+                       "description": "For 7 days by default, a repeated key returns the first reply and has no second effect."}},
   "responses": {
     "pending": {"description": "The request is durable, and has no reply yet.",
                 "headers": {"Location": {"description": "The URL of the reply.", "schema": {"type": "string"}}}},

@@ -25,6 +25,8 @@ export interface KindOptions {
   timeout?: Duration;
   /** An idle actor or a waiting run then leaves the node's memory. Default: 1 minute. */
   idleAfter?: Duration;
+  /** A repeated idempotency key gets its first reply for this long. Default: 7 days. */
+  keyRetention?: Duration;
   /** The most messages that may wait for one actor. Default: no limit. */
   maxLength?: number;
   /** A character. The part of the id before it chooses the shard. Default: the whole id does. */
@@ -35,9 +37,16 @@ export interface KindOptions {
 
 /** Returns the options as a manifest has them. */
 export function kindOptions(name: string, options: KindOptions): object {
-  const { timeout, idleAfter, maxLength, shardBy, deadLetterExchange, ...others } = options;
+  const { timeout, idleAfter, keyRetention, maxLength, shardBy, deadLetterExchange, ...others } = options;
   checkNoOthers(others, `the kind '${name}'`);
-  return { timeout: milliseconds(timeout), idleAfter: milliseconds(idleAfter), maxLength, shardBy, deadLetterExchange };
+  return {
+    timeout: milliseconds(timeout),
+    idleAfter: milliseconds(idleAfter),
+    keyRetention: milliseconds(keyRetention),
+    maxLength,
+    shardBy,
+    deadLetterExchange,
+  };
 }
 
 export type MessageOf<F> = F extends (message: infer M) => unknown ? M : never;

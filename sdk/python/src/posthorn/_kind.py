@@ -18,7 +18,16 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 F = TypeVar("F", bound=Callable[..., Any])
 
-_DURATIONS = {"timeout", "idle_after", "retry_min", "retry_max", "forget_after", "retention", "heartbeat_timeout"}
+_DURATIONS = {
+    "timeout",
+    "idle_after",
+    "key_retention",
+    "retry_min",
+    "retry_max",
+    "forget_after",
+    "retention",
+    "heartbeat_timeout",
+}
 
 
 class KindOptions(TypedDict, total=False):
@@ -28,6 +37,7 @@ class KindOptions(TypedDict, total=False):
         timeout: A turn or query fails after this time. Workflow code must yield within it, and within three
             quarters of the node's `workers.silence_timeout`. Default: 30 s.
         idle_after: An idle actor or a waiting run then leaves the node's memory. Default: 1 minute.
+        key_retention: A repeated idempotency key gets its first reply for this long. Default: 7 days.
         max_length: The most messages that may wait for one actor. Default: no limit.
         shard_by: A character. The part of the id before it chooses the shard. Default: the whole id does.
         dead_letter_exchange: The exchange for dead letters. By default, they go to the queue `KIND.dead`.
@@ -36,6 +46,7 @@ class KindOptions(TypedDict, total=False):
 
     timeout: Duration
     idle_after: Duration
+    key_retention: Duration
     max_length: int
     shard_by: str
     dead_letter_exchange: str

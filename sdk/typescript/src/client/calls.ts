@@ -28,7 +28,7 @@ export interface WaitOptions {
 }
 
 export interface CallOptions extends WaitOptions {
-  /** An idempotency key. For 24 hours, the actor answers repetitions with its first reply. */
+  /** An idempotency key. For 7 days, the actor answers repetitions with its first reply. */
   key?: string;
 }
 

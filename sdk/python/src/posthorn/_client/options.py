@@ -43,7 +43,7 @@ class CallOptions(TypedDict, total=False):
         timeout: How long to wait, across all reconnects. `None` sets no limit. The message may still be handled later.
         deadline: The actor drops a `call` unless its turn begins within this time, which raises `DroppedError`. Make it
             shorter than `timeout` by the duration of the handler. `None` sets none. Default: that of the client.
-        key: An idempotency key. For 24 hours, the actor answers repetitions with its first reply.
+        key: An idempotency key. For 7 days, the actor answers repetitions with its first reply.
         traceparent: The W3C trace context that the turn continues.
         reuse: Applies to a start whose id already has a run. Default: the policy of the workflow.
         delay: A send or a signal arrives after this time. After a start, the run's code begins after it.
