@@ -1,5 +1,6 @@
 #include "client/unconfirmed_messages.hpp"
 
+#include "broker/interfaces/requests.hpp"
 #include "client/amqp_client.hpp"
 #include "durable/state/known_senders.hpp"
 
@@ -21,7 +22,7 @@ struct a_client {
     messages.add({"", to, "", "", {}, is_question, 10s}, tell, now);
   }
 
-  // Gives the sender and number of each message that is written now, or "-" for one without.
+  // Gives the sender and number of each message that is written now, or else its key, or "-".
   words written() {
     amqp091::buffer out;
     messages.write(out, 1 << 20, 4096, now);
@@ -32,7 +33,9 @@ struct a_client {
       if (frame.type != amqp091::frame_type::header) continue;
       const auto numbered =
           sender_number_of(amqp091::decode_content_header(frame.payload)->properties).value();
-      found.push_back(numbered ? numbered->sender + '#' + std::to_string(numbered->number) : "-");
+      const auto key = requests::options::of(amqp091::decode_content_header(frame.payload)->properties).key;
+      const auto unnumbered = key.empty() ? std::string{"-"} : key;
+      found.push_back(numbered ? numbered->sender + '#' + std::to_string(numbered->number) : unnumbered);
     }
     return found;
   }
@@ -44,15 +47,15 @@ struct a_client {
 
 }  // namespace
 
-TEST_CASE("the next node gets what is unconfirmed or unanswered, with the same numbers", "[light]") {
+TEST_CASE("the next node gets what is unconfirmed or unanswered, with the same numbers and keys", "[light]") {
   a_client client;
   client.send("a/1");
   client.send("a/1", true);
   for (const auto* to : {"a/2", "a/1", "jobs", "routers/r"}) client.send(to);
-  CHECK(client.written() == words{"me.1#1", "-", "me.2#1", "me.1#2", "-", "-"});
+  CHECK(client.written() == words{"me.1#1", "me-2", "me.2#1", "me.1#2", "-", "-"});
   client.messages.on_settled(2, true, true, client.now);
   client.messages.on_connection_lost();
-  CHECK(client.written() == words{"-", "me.2#1", "me.1#2", "-", "-"});
+  CHECK(client.written() == words{"me-2", "me.2#1", "me.1#2", "-", "-"});
   CHECK(client.ended == words{"a/1"});
 }
 

@@ -7,6 +7,7 @@
 #include "broker/queues/vhost.hpp"
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <catch2/generators/catch_generators.hpp>
@@ -51,10 +52,12 @@ struct client_world : world {
       properties.headers = field_table{{std::string{requests::key_header}, field_value::of_string(key)}};
     std::string encoded;
     encode_properties(properties, encoded);
+    post(make_envelope("", to, std::as_bytes(std::span{encoded}), true, std::as_bytes(std::span{body})));
+  }
+  void post(const envelope_ptr& message) {
     publish_batch batch;
-    batch.messages.push_back(
-        {make_envelope("", to, std::as_bytes(std::span{encoded}), true, std::as_bytes(std::span{body}))});
-    node.broker().context().actors->find(to)->post(std::move(batch));
+    batch.messages.push_back({message});
+    node.broker().context().actors->find(message->routing_key())->post(std::move(batch));
     node.advance(200ms);
   }
   // Returns "CORRELATION TYPE BODY", or an empty text.
@@ -175,14 +178,14 @@ TEST_CASE_METHOD(world, "a reminder for a date beyond the system clock's range f
   CHECK_THAT(node.state<Announce>("far/1")->getKey().cStr(), ContainsSubstring("the reminder 'never'"));
 }
 
-TEST_CASE_METHOD(client_world, "a repeated key gets the first reply for a day, and has no effect",
+TEST_CASE_METHOD(client_world, "a repeated key gets the first reply for a week, and has no effect",
                  "[replies]") {
   publish("seat/1", "posthorn.poll", "{}", "k");
   CHECK(next() == "q posthorn.unknown {}");
   for (int n = 0; n < 3; ++n) {
     publish("seat/1", "Deposit", R"({"amount":7})", "k");
     CHECK(next() == seven);
-    node.crash_and_restart(7h);
+    node.crash_and_restart(55h);
   }
   publish("seat/1", "Deposit", R"({"amount":8})", "k");
   CHECK(next() == "q posthorn.conflict {}");
@@ -191,6 +194,79 @@ TEST_CASE_METHOD(client_world, "a repeated key gets the first reply for a day, a
   CHECK(stored("seat/1") == 0);
   publish("seat/1", "Deposit", R"({"amount":7})", "k");
   CHECK(balance() == 14);
+}
+
+TEST_CASE_METHOD(client_world, "a kind says how long its keys last", "[replies]") {
+  const std::chrono::hours retention{GENERATE(2, 40 * 24)};
+  int turns = 0;
+  node.add(durable<Account>("hook").key_retention(retention).on<Ask>(
+      [&turns](turn<Account>&, Ask::Reader) { ++turns; }));
+  publish("hook/1", "Ask", "{}", "k");
+  node.crash_and_restart(retention - 1h);
+  publish("hook/1", "Ask", "{}", "k");
+  CHECK(turns == 1);
+  node.advance(2h);
+  publish("hook/1", "Ask", "{}", "k");
+  CHECK(turns == 2);
+}
+
+TEST_CASE_METHOD(client_world, "a conflict is dead-lettered if its caller may have stopped waiting",
+                 "[replies]") {
+  publish("seat/1", "Deposit", R"({"amount":7})", "k");
+  CHECK(next() == seven);
+  publish("seat/1", "Deposit", R"({"amount":8})", "k");
+  CHECK(next() == "q posthorn.conflict {}");
+  publish("seat/1", "Deposit", R"({"amount":9})", "k", "unawaited.1");
+  node.advance(1s);
+  CHECK(next() == "unawaited.1 posthorn.conflict {}");
+  CHECK(next("seat.dead") == R"(unawaited.1 Deposit {"amount":9})");
+  CHECK(next("seat.dead").empty());
+  CHECK(balance() == 7);
+}
+
+TEST_CASE_METHOD(client_world, "a dead letter keeps its turn's key, unless it is edited or redirected",
+                 "[replies][keys]") {
+  std::vector<std::string> keys;
+  node.add(durable<Account>("payer").on<Deposit>([&keys](turn<Account>& t, Deposit::Reader) {
+    keys.push_back(t.idempotency_key());
+    t.reject("no");
+  }));
+  // Returns the next dead letter, once the actor has rejected this message.
+  const auto letter_of = [this](const envelope_ptr& message) {
+    if (message) post(message);
+    node.advance(1s);
+    auto letter = node.take("payer.dead");
+    REQUIRE(letter != nullptr);
+    return letter;
+  };
+  publish("payer/1", "Deposit", R"({"amount":7})");
+  auto letter = letter_of({});
+  for (int n = 0; n < 2; ++n) letter = letter_of(make_returned_letter(*letter, "payer/1"));
+  constexpr std::string_view edited = R"({"amount":8})";
+  (void)letter_of(
+      copy_envelope(*make_returned_letter(*letter, "payer/1"), {.body = std::as_bytes(std::span{edited})}));
+  (void)letter_of(make_returned_letter(*letter, "payer/2"));
+  REQUIRE(keys.size() == 5);
+  CHECK(keys[1] == keys[0]);
+  CHECK(keys[2] == keys[0]);
+  CHECK(keys[3] != keys[0]);
+  CHECK(keys[4] != keys[0]);
+}
+
+TEST_CASE_METHOD(client_world, "a late reply is a dead letter for a day, and no problem", "[replies]") {
+  const bool has_expired = GENERATE(false, true);
+  int answers = 0, timeouts = 0;
+  node.add(durable<Announce>("asker")
+               .on<Ask>([](note_turn& t, Ask::Reader) { t.ask<Remind, Fail>("note/1", 1min); })
+               .on<Balance>([&answers](note_turn&, Balance::Reader) { ++answers; })
+               .on<Fail>([&timeouts](note_turn&, Fail::Reader) { ++timeouts; }));
+  node.send<Ask>("asker/1");
+  node.advance(has_expired ? 26h : 24h);
+  CHECK(answers == 0);
+  CHECK(timeouts == 1);
+  CHECK(node.broker().problems().empty());
+  const auto letter = node.take("asker.dead");
+  CHECK((letter && is_late_reply_to(*letter, "asker/1")) == !has_expired);
 }
 
 TEST_CASE_METHOD(client_world, "a request with a key ends even without a reply, or as a dead letter",
@@ -220,7 +296,7 @@ TEST_CASE_METHOD(client_world, "repetitions wait for a deferred reply, which out
   node.advance(20h);
   publish("note/1", "Remind", R"({"period":1})", "k");
   CHECK(next() == seven);
-  node.advance(72h);
+  node.advance(8 * 24h);
   CHECK(!node.broker().context().store.read_state("/actors/note/1").value().has_value());
 }
 
@@ -365,7 +441,7 @@ TEST_CASE_METHOD(forgetting_world, "forgetting erases the content of replies, bu
   publish("safe/1", "Announce", "{}", "silent");
   CHECK(next() == "q posthorn.done {}");
   CHECK(!node.has_state("safe/1"));
-  node.advance(72h);
+  node.advance(8 * 24h);
   CHECK(stored("safe/1") == 0);
   CHECK(!node.broker().context().store.read_state("/actors/safe/1").value().has_value());
 }

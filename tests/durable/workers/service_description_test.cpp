@@ -224,8 +224,8 @@ void check_same_kind(const actor_kind& stored, const actor_kind& own) {
                       k.print_state({})};
   };
   const auto rules = [](const actor_kind& k) {
-    return std::tuple{k.mailbox(),    k.supervision.back_off,   k.shards,      k.stash_max, k.idle_after,
-                      k.forget_after, k.drops_handled_failures, k.worker_queue};
+    return std::tuple{k.mailbox(),    k.supervision.back_off,   k.shards,       k.stash_max,    k.idle_after,
+                      k.forget_after, k.drops_handled_failures, k.worker_queue, k.key_retention};
   };
   const auto calls = [](const posthorn::activity_work& a) {
     return std::tuple{a.threads,          a.timeout,        a.heartbeat_timeout, a.time_limit,
@@ -255,6 +255,7 @@ TEST_CASE("a stored kind has every option of its C++ definition", "[manifest]") 
           .on_error(does_nothing)
           .index("rich", [](auto) { return true; })
           .forget_after(2h)
+          .key_retention(3h)
           .changes_to("feed", posthorn::body_format::json)
           .alias<Deposit>("Pay")
           .state_alias(capnp::typeId<Balance>())

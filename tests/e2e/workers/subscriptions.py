@@ -6,7 +6,7 @@ import mqtt_stage
 import stomp_clients
 import typescript_sdk
 from applications import GUEST, request
-from discards import listed, wait_counted
+from discards import listed
 from harness import equal, poll, require
 from kafka_batches import record
 from kafka_log import crash
@@ -149,8 +149,9 @@ def test_subscriptions_follow_deploys_rollbacks_and_deletion(t):
     equal(publish_both(3), False)
     s.api("POST", "services/shop/use", {"release": "1"}, 204)
     publish_both(4)
-    for name in "ak":
-        expect_turns(t, s.node, "add 1", "take 2", "add 4", name=name)
+    expect_turns(t, s.node, "add 1", "take 2", "add 4")
+    # The topic's subscription has kept its position during the release without it.
+    expect_turns(t, s.node, "add 1", "take 2", "add 3", "add 4", name="k")
     for each in workers:
         each.close()
     poll("the service is deleted", lambda: request(s.node, "DELETE", "/api/services/shop", user=GUEST).status == 204, TIMEOUT)
@@ -177,12 +178,14 @@ def test_missing_sources_and_invalid_ids_are_reported(t):
         s.topic("records")
         poll("the problem has ended", lambda: not listed(s.node, "subscription_refused"), TIMEOUT)
         ids = ("", "two words", "a/b", "k" * 250, "k" * 249)
-        equal([publish(channel, "in." + each, number, "later") for each in ids], [False] * 4 + [True])
+        equal([publish(channel, "in." + each, number, "later") for each in ids], [True] * 5)
         s.produce("records", [record(b"%d" % number, each.encode()) for each in ids])
         seen(t, s.node, 2 * number + 2, ids[-1])
         for name in ("later", "records"):
             channel.call("exchange.delete", exchange=name)
-    wait_counted(s.node, "invalid_actor_id", 16)
+    poll("all invalid ids are kept", lambda: s.api("GET", "queues/%2F/amq.kept").get("messages") == 16, TIMEOUT)
+    headers = s.node.connect().channel().get("amq.kept").properties["headers"]
+    require("cannot be the id of an actor" in headers["x-last-death-text"], headers)
 
 
 def publish_indirectly(s):
