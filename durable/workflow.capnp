@@ -74,6 +74,7 @@ struct Run {  # The state of a run's actor.
   beginsAt @45 :Int64;     # Its start was delayed until this date, and its code has not begun. 0: none.
   traceparent @46 :Text;   # These two are the trace context of its start.
   tracestate @47 :Text;
+  isUnheard @48 :Bool;     # Nobody has asked for its result, so its failure is a listed problem.
 }
 
 struct Attribute {

@@ -26,7 +26,7 @@ persist = static_library('persist',
   'tables/replica_tables.cpp', 'tables/run_index.cpp', 'tables/seen_table.cpp', 'tables/shared_bodies.cpp', 'tables/store_tables.cpp',
   'tables/stored_keys.cpp', 'tables/stream_spans.cpp', 'tables/trash_table.cpp', 'tables/tree_events.cpp',
   'store/actor_reader.cpp', 'store/recent_actors.cpp', 'store/turn_admission.cpp',
-  'store/stored_transactions.cpp', 'tables/replaced_records.cpp', 'tables/succession_record.cpp',
+  'store/stored_transactions.cpp', 'tables/name_rows.cpp', 'tables/replaced_records.cpp', 'tables/succession_record.cpp',
   override_options: hot_code, cpp_pch: small_pch['core'], kwargs: persist_settings)
 persist_cold = static_library('persist_cold',
   'lmdb/damage_remedy.cpp', 'lmdb/directory_lock.cpp', 'lmdb/fatal_signals.cpp', 'lmdb/lock_file.cpp', 'lmdb/trial_read.cpp',

@@ -35,7 +35,7 @@ struct workflow_parts {
   std::chrono::milliseconds retention = std::chrono::days{7}, idle_after = std::chrono::minutes{1};
   shard_rule shards{};
   std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> updates{};
-  id_reuse reuse = id_reuse::join;
+  id_reuse reuse = id_reuse::refuse;
   workflows::revision_map revisions{};
   bool is_strict = true;
   unsigned steps_at_once = 32;
@@ -128,7 +128,8 @@ public:
         detail::output_rule_of(options, !detail::capnp_struct<Value>);
     return std::move(*this);
   }
-  // Decides what a start does if its name is that of an earlier run. Default: it joins that run.
+  // Decides what a start does if its name is that of an earlier run. Default: it joins that run if the
+  // inputs are equal, and is refused otherwise.
   workflow_kind&& reuse(id_reuse policy) {
     parts_.reuse = policy;
     return std::move(*this);
@@ -144,7 +145,8 @@ public:
     parts_.is_strict = is_strict;
     return std::move(*this);
   }
-  // A run is forgotten this long after it has ended, and its name can then start a new one. Default: seven days.
+  // A run is erased this long after it has ended, and its name can then start a new one. With the default of seven days,
+  // the name stays taken for 400 days.
   workflow_kind&& retention(std::chrono::milliseconds time) {
     parts_.retention = time;
     return std::move(*this);

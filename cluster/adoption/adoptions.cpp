@@ -1,8 +1,10 @@
 #include "cluster/adoption/adoptions.hpp"
 
+#include "access/group_record.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/replication/succession.hpp"
 #include "durable/actor_registry.hpp"
+#include "persist/tables/name_rows.hpp"
 
 #include <utility>
 
@@ -83,7 +85,12 @@ void adoptions::take_step(group_id group) {
     if (!one.kinds.empty()) return look_again({});
     const auto news = "Raft group " + std::to_string(group.value) + " has adopted " +
                       std::to_string(one.mailboxes.size()) + " of this node's queues or actors";
-    with_.store.adopt(group, one.mailboxes,
+    std::vector<std::string> name_ranges;
+    const auto access = broker_->access();
+    if (const auto* const record = access->find_group(group)) {
+      for (const auto& kind : record->kinds) name_ranges.push_back(name_range{kind, record->range}.path());
+    }
+    with_.store.adopt(group, one.mailboxes, std::move(name_ranges),
                       [this, news] { with_.node.log(node_context::severity::info, news); });
   }
   open_.erase(group);

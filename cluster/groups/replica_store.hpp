@@ -85,8 +85,9 @@ public:
   virtual void end_copy(group_id group, std::uint64_t index, std::function<void()> done) = 0;
 
   // Makes these unreplicated mailboxes of the node the group's content at index 1, in place. Nothing may
-  // write to them any more.
-  virtual void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) = 0;
+  // write to them any more. The group also gets the names of ended runs in these ranges.
+  virtual void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::vector<std::string> name_ranges,
+                     std::function<void()> done) = 0;
   // Erases the group's content, because the node is no longer a replica of it.
   virtual void erase(group_id group, std::function<void()> done) = 0;
 

@@ -173,10 +173,13 @@ public:
         group, [group, index](replica_writer& writer) { return writer.end_copy(group, index); },
         std::move(done));
   }
-  void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) override {
+  void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::vector<std::string> name_ranges,
+             std::function<void()> done) override {
     insist(
         group,
-        [group, all = std::move(mailboxes)](replica_writer& writer) { return writer.adopt(group, all); },
+        [group, all = std::move(mailboxes), names = std::move(name_ranges)](replica_writer& writer) {
+          return writer.adopt(group, all, names);
+        },
         std::move(done));
   }
   void erase(group_id group, std::function<void()> done) override {

@@ -2,11 +2,13 @@
 
 #include "broker/node_context.hpp"
 #include "durable/handler/trace_erasure.hpp"
+#include "durable/kinds/kept_names.hpp"
 #include "durable/outputs/turn_outputs.hpp"
 #include "durable/state/actor_erasure.hpp"
 #include "durable/turns/wait_checks.hpp"
 
 #include <exception>
+#include <utility>
 
 namespace posthorn::handling {
 
@@ -36,7 +38,9 @@ public:
     if (order.what >= verb::put && order.what <= verb::republish)
       return take_state_order(actor_, order.what, asked_);
     if (order.what == verb::find_family) return find_family();
+    const bool has_freed_name = (order.what == verb::forget || order.what == verb::erase) && free_name();
     if (order.what == verb::erase) return erase();
+    if (has_freed_name && actor_.stored.is_forgotten()) return {};
     if (order.what == verb::erase_traces) return erase_traces(actor_, asked_);
     if (order.what == verb::letters_erased)
       return end_erasing_traces(actor_, asked_, when_.erasure->position);
@@ -91,6 +95,16 @@ private:
       wait_checks::take(turn, *checker_, *next);
       actor_.derive(turn);
     });
+  }
+
+  // Returns true if an earlier run had left the name behind.
+  bool free_name() {
+    if (!kind_->is_workflow) return false;
+    const kept_names names{actor_.node, *kind_, actor_.port.group};
+    const bool was_stored = names.erase(actor_.name, sent_.writes);
+    if (actor_.entries.kept_name.empty()) return was_stored;
+    names.erase_entry(std::exchange(actor_.entries.kept_name, {}), sent_.writes);
+    return true;
   }
 
   answer forget_by_order() {

@@ -5,6 +5,7 @@
 #include "durable/kinds/served_kind.hpp"
 #include "durable/state/reminder_marks.hpp"
 #include "durable/turns/run_indexing.hpp"
+#include "durable/turns/unread_mark.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
 #include <algorithm>
@@ -27,6 +28,11 @@ public:
       return asked_.reminder.starts_with(reminder_marks::given_up_prefix)
                  ? refuse(asked_.reminder.substr(reminder_marks::given_up_prefix.size()))
                  : need::outdated_reminder;
+    }
+    // A dead letter keeps the header, and is handled if it is sent back.
+    if (kind_.is_workflow && asked_.correlation.empty() && !asked_.is_dead_letter) {
+      if (const auto why = text_in_table(headers_of(message_.properties()), unread_mark_header); !why.empty())
+        return refuse(std::string{why});
     }
     if (asked_.is_reply_only) {
       // The handler of steps decides which of them are open.

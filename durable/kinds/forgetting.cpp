@@ -1,5 +1,6 @@
 #include "durable/kinds/forgetting.hpp"
 
+#include "durable/kinds/kept_names.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/stored_actors.hpp"
 
@@ -17,7 +18,7 @@ result<std::vector<std::string>> forget_actors(const node_context& node,
       return error{errc::unreachable, "the group of '" + name + "' currently has no leader: try again later"};
     const auto state = stored_actors_of(node).state_of(name);
     if (!state) return state.error();
-    if (*state) existing.push_back(name);
+    if (*state || is_kept_name(node, name)) existing.push_back(name);
   }
   std::vector<std::future<result<void>>> outcomes;
   for (const auto& name : existing) {

@@ -7,6 +7,7 @@
 #include "broker/interfaces/catalog_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "durable/kinds/actor_command.hpp"
+#include "durable/kinds/kept_names.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/kinds/served_kind.hpp"
@@ -15,6 +16,7 @@
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
+#include "persist/tables/name_rows.hpp"
 #include "persist/tables/run_index.hpp"
 
 #include <algorithm>
@@ -32,6 +34,9 @@ constexpr unsigned sweep_attempts_max = 3;
 // A sweep stores its position after this many pages.
 constexpr unsigned pages_per_record = 16;
 constexpr std::size_t sweep_reason_size_max = 1000;
+// A pass over ten million names takes about eight minutes. Names end at midnight, so a day has at most one.
+constexpr std::size_t names_per_page = 1024;
+constexpr std::int64_t name_page_pause = 50, no_name_date = INT64_MAX;
 
 std::string sweep_key(const actor_kind& kind) { return 'x' + std::to_string(lasting_hash(kind.name)); }
 
@@ -100,6 +105,11 @@ struct kind_sweeps::sweep {
   bool skips_current =
       false;  // The pass is only for a new release, so it visits only states of older versions.
   bool has_met_old = false;
+
+  // The pass over the names of ended runs. Its times are dates.
+  std::string next_name;
+  std::int64_t names_due = 0, first_name_end = no_name_date, newest_name_end = 0;
+  bool is_erasing_names = false;
 
   // Takes over what is stored, for a kind that may need other items.
   void adopt(sweep_record former) {
@@ -354,6 +364,83 @@ void kind_sweeps::end_pass(const std::shared_ptr<sweep>& one) {
     guard.unlock();
     if (has_work) node.on_reminders();
   });
+}
+
+void kind_sweeps::on_name_kept(const std::string& kind, group_id group, std::int64_t until) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = sweeps_.find({group, kind});
+  if (found == sweeps_.end()) return;
+  auto& one = *found->second;
+  const std::lock_guard own{one.mutex};
+  one.newest_name_end = until;
+  one.names_due = std::min(one.names_due, until);
+}
+
+std::optional<std::int64_t> kind_sweeps::erase_old_names() const {
+  if (!node_.clock.is_date_confirmed()) return std::nullopt;
+  const auto date = node_.clock.date();
+  auto next = no_name_date;
+  std::vector<std::shared_ptr<sweep>> due;
+  {
+    const std::lock_guard guard{mutex_};
+    for (const auto& [key, one] : sweeps_) {
+      if (!one->kind->is_workflow) continue;
+      const std::lock_guard own{one->mutex};
+      if (one->is_erasing_names) continue;
+      if (one->names_due <= date) {
+        due.push_back(one);
+      } else {
+        next = std::min(next, one->names_due);
+      }
+    }
+  }
+  for (const auto& one : due) {
+    erase_page_of_names(one, date);
+    const std::lock_guard own{one->mutex};
+    next = std::min(next, one->names_due);
+  }
+  if (next == no_name_date) return std::nullopt;
+  return next - date;
+}
+
+void kind_sweeps::erase_page_of_names(const std::shared_ptr<sweep>& one, std::int64_t date) const {
+  const kept_names names{node_, *one->kind, one->group};
+  auto with = std::make_shared<outgoing>();
+  std::unique_lock held{one->mutex};
+  const auto from = one->next_name;
+  held.unlock();
+  const auto page = names.page(from, names_per_page);
+  held.lock();
+  for (const auto& entry : page) {
+    if (const auto end = name_keys::end_of(entry.key); end > date) {
+      one->first_name_end = std::min(one->first_name_end, end);
+    } else {
+      names.erase_entry(entry.key, with->writes);
+    }
+  }
+  if (page.size() == names_per_page) {
+    one->next_name = page.back().key + '\0';
+    one->names_due = date + name_page_pause;
+  } else {
+    one->next_name.clear();
+    // The pass may have missed the newest name.
+    one->names_due = std::min(std::exchange(one->first_name_end, no_name_date),
+                              one->newest_name_end > date ? one->newest_name_end : no_name_date);
+  }
+  if (with->writes.entries.empty()) return;
+  one->is_erasing_names = true;
+  held.unlock();
+  write_batch batch;
+  batch.with = std::move(with);
+  batch.when_written = [&node = node_, weak = std::weak_ptr{one}] {
+    const auto done = weak.lock();
+    if (!done) return;
+    std::unique_lock guard{done->mutex};
+    done->is_erasing_names = false;
+    guard.unlock();
+    node.on_reminders();
+  };
+  (one->lead ? *one->lead : *node_.journal).write(std::move(batch));
 }
 
 result<kind_sweeps::coverage> kind_sweeps::coverage_of(const actor_kind& kind, group_id group,

@@ -4,6 +4,8 @@
 // Each journal has one record per kind, which lists what holds for all of its actors. A program that lacks an
 // index removes it from the record before its first turn, because that turn would not update the index.
 //
+// It also erases the names of ended runs when their time is over (kept_names.hpp).
+//
 // An actor whose code fails is passed, listed as a problem, and tried again later.
 //
 // Threads   any.
@@ -15,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +40,11 @@ public:
   // Otherwise `node_context::on_reminders` asks for the next call.
   [[nodiscard]] bool go_on();
 
+  // Examines a page of names for each workflow that is due. Returns the milliseconds until the next call, if one is needed.
+  [[nodiscard]] std::optional<std::int64_t> erase_old_names() const;
+  // `until` is a date.
+  void on_name_kept(const std::string& kind, group_id group, std::int64_t until) const;
+
   // Returns `unreachable` while the index lacks actors of the group.
   [[nodiscard]] result<void> check_complete(const actor_kind& kind, group_id group,
                                             const std::string& index) const;
@@ -52,6 +60,7 @@ public:
 private:
   struct sweep;
   void step(const std::shared_ptr<sweep>& one);
+  void erase_page_of_names(const std::shared_ptr<sweep>& one, std::int64_t date) const;
   void end_pass(const std::shared_ptr<sweep>& one);
   // Does nothing if another sweep has replaced it.
   void write_if_current(const std::shared_ptr<sweep>& one, const std::string& text,

@@ -50,6 +50,9 @@ public:
   void on_batch_taken() { under_way_.add(std::move(open_)); }
   void on_batch_written();
 
+  // A run that has left its name behind has the key of that entry here, because the store may not show it yet.
+  std::string kept_name;
+
 private:
   // The prefixes are erased first.
   struct changes {

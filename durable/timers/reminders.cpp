@@ -7,6 +7,7 @@
 #include "broker/telemetry/failure_streak.hpp"
 #include "durable/backlog_waker.hpp"
 #include "durable/kinds/actor_host.hpp"
+#include "durable/kinds/kind_sweeps.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/node_parts.hpp"
 #include "durable/state/reminder_marks.hpp"
@@ -229,6 +230,7 @@ private:
     waker_->keep_log_short(is_reading_ || !parts_[0].waiting_since().empty() ||
                            !parts_[1].waiting_since().empty());
     if (!host_of(node_).do_background_work()) look_after(background_retry.count());
+    if (const auto wait = sweeps_of(node_).erase_old_names()) look_after(*wait);
     const auto due = scheduler.end_round();
     if (has_more) look_after(0);
     if (due != actor_scheduler::never) look_after(due - node_.now());

@@ -41,11 +41,19 @@ bool has_lost_steps(std::span<const std::byte> record) {
   return !record.empty() && workflows::record_reader(record).getRoot<stored_workflow::Run>().hasLostSteps();
 }
 
+bool has_failed_unheard(std::span<const std::byte> record) {
+  if (record.empty()) return false;
+  auto reader = workflows::record_reader(record);
+  const auto run = reader.getRoot<stored_workflow::Run>();
+  return run.getIsUnheard() && run.getState() == stored_workflow::Run::State::FAILED;
+}
+
 bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other) {
   const auto run = facts_of_run(one);
   // A failed compensation hides the state, which has an index of its own.
   return run.state != indexed_run_states.size() - 1 && run == facts_of_run(other) &&
-         has_lost_steps(one) == has_lost_steps(other);
+         has_lost_steps(one) == has_lost_steps(other) &&
+         (run.ended_at == 0 || has_failed_unheard(one) == has_failed_unheard(other));
 }
 
 void update_run_index(const run_facts& run, actor_entries& entries) {

@@ -33,6 +33,8 @@ struct run_facts {
 // Returns the trace context of the start of an open run, or nullopt if it has none.
 [[nodiscard]] std::optional<trace_context> trace_of_run(std::span<const std::byte> record);
 [[nodiscard]] bool has_lost_steps(std::span<const std::byte> record);
+// Returns true if the run has failed, and nobody has asked for its result.
+[[nodiscard]] bool has_failed_unheard(std::span<const std::byte> record);
 // Returns true if both records have the same values in all indexes of a workflow.
 [[nodiscard]] bool are_indexed_alike(std::span<const std::byte> one, std::span<const std::byte> other);
 // Writes nothing if the entry is up to date.

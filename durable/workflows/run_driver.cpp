@@ -7,6 +7,7 @@
 #include "durable/workflows/run_events.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "durable/workflows/unread_messages.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -166,11 +167,11 @@ void run_driver::advance(run_code& code, unsigned events_max) {
   if (run_.is_cleaning_up()) return ending_.end_cleanup(has_failed ? "failed: " + ending->reason : "");
   if (has_failed) return ending_.fail(ending->reason);
   if (code.open_count() != 0) steps_.withdraw_all(history_.read());
+  return_signals(code.unread_signals());
   if (ending) {
     run_.result = ending->result;
     return ending_.end(run_state::completed);
   }
-  return_signals(code.unread_signals());
   continue_as_new(code.continuation());
 }
 
@@ -189,6 +190,7 @@ void run_driver::carry_out(run_code& code, std::vector<history_entry> entries) {
   }
   const bool ends_run = code.has_ended() && !code.has_stopped();
   for (auto& entry : entries) {
+    if (!entry.note.empty()) dead_letter_if_skipped(turn_, history_, entry);
     if (entry.what == history_entry::event::ended) {
       steps_.end(std::move(entry));
       continue;

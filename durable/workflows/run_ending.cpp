@@ -7,7 +7,9 @@
 #include "durable/kinds/kind_stats.hpp"
 #include "durable/turns/joined_reason.hpp"
 #include "durable/workflows/run_events.hpp"
+#include "durable/workflows/run_names.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "durable/workflows/unread_messages.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -213,13 +215,24 @@ void run_ending::end(run_state how) {
                                             : run_event::terminated);
   for (auto left = run_.signal_count + run_.update_count; left != 0; --left)
     turn_.count(run_event::unread_signal);
+  if (!keeps_unread_messages(turn_, run_)) give_up_unread();
   if (auto& node = turn_.context().node; !run_.warning.empty() && node.deaths.take(node.now()))
     node.log(log_severity::warning, "the run " + in_quotes(turn_.self()) + " has ended, but " + run_.warning);
   callers_.tell_callers();
   turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
 }
 
+bool run_ending::give_up_unread() {
+  constexpr std::size_t page_size = 128;
+  if (run_.signal_count + run_.update_count == 0) return false;
+  const bool has_more = dead_letter_unread(turn_, history_, page_size) >= page_size;
+  history_.save();
+  if (has_more) wake_later();
+  return has_more;
+}
+
 void run_ending::forget_if_due() {
+  if (!keeps_unread_messages(turn_, run_) && give_up_unread()) return;
   if (run_.has_failed_compensation || !run_.callers.empty()) return;
   const auto owed = undo_in_doubt();
   const auto retention = owed.empty() ? workflow_.retention : std::max(workflow_.retention, doubt_retention);
@@ -229,6 +242,8 @@ void run_ending::forget_if_due() {
   if (!owed.empty())
     turn_.context().node.log(log_severity::warning,
                              "the run " + in_quotes(turn_.self()) + " is forgotten, but " + run_.warning);
+  if (give_up_unread()) return;
+  keep_name_of_run(turn_, workflow_, run_);
   turn_.forget();
 }
 

@@ -46,6 +46,8 @@ private:
   static constexpr std::chrono::milliseconds doubt_retention = std::chrono::days{30};
 
   void start_cleanup();
+  // Dead-letters a page of the unread messages. Returns true if another turn follows for the next page.
+  bool give_up_unread();
 
   run_callers& callers_;
   run_rewind& rewind_;

@@ -9,6 +9,7 @@
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_steps.hpp"
 #include "durable/workflows/step_states.hpp"
+#include "durable/workflows/unread_messages.hpp"
 
 namespace posthorn::workflows {
 namespace {
@@ -64,6 +65,7 @@ void release_run(raw_turn& turn) {
   if (history.record.state != run_state::none && !history.record.has_ended())
     try_release(turn, [&] { cancel_open_steps(turn, history); });
   fail_callers(turn, history);
+  if (turn.context().when.erasure == nullptr) try_release(turn, [&] { dead_letter_unread(turn, history); });
 }
 
 void find_run_family(raw_turn& turn, actor_erasure& into) {

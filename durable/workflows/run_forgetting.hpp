@@ -12,6 +12,7 @@ namespace posthorn::workflows {
 
 // Leaves the run's call limits, cancels its open calls and children, and fails its callers. No compensation runs.
 // An erasure notifies neither the children nor a parent that it erases, because they would run their code.
+// Unread signals become dead letters, except in an erasure.
 void release_run(raw_turn& turn);
 void find_run_family(raw_turn& turn, actor_erasure& into);
 

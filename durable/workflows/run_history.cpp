@@ -99,6 +99,7 @@ void encode_controls(stored::Run::Builder out, const run_record& run) {
   out.setParentContinuations(run.parent_continuations);
   out.setResets(run.resets);
   out.setBeginsAt(run.begins_at);
+  out.setIsUnheard(run.is_unheard);
   if (!run.traceparent.empty()) out.setTraceparent(run.traceparent);
   if (!run.tracestate.empty()) out.setTracestate(run.tracestate);
   out.setResetStep(run.reset_step);
@@ -119,6 +120,7 @@ void decode_controls(stored::Run::Reader in, run_record& run) {
   run.parent_continuations = in.getParentContinuations();
   run.resets = in.getResets();
   run.begins_at = in.getBeginsAt();
+  run.is_unheard = in.getIsUnheard();
   run.traceparent = text_string(in.getTraceparent());
   run.tracestate = text_string(in.getTracestate());
   run.reset_step = in.getResetStep();

@@ -68,6 +68,7 @@ struct run_record {
   bool had_unknown_outcome = false;
   std::int64_t begins_at = 0;
   std::string traceparent{}, tracestate{};
+  bool is_unheard = false;
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {

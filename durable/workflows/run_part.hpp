@@ -12,10 +12,12 @@
 namespace posthorn::workflows {
 
 struct workflow_definition {
+  static constexpr std::chrono::milliseconds default_retention = std::chrono::days{7};
+
   std::uint64_t input_type = 0;
   execution::body code{};
-  std::chrono::milliseconds retention = std::chrono::days{7};
-  id_reuse reuse = id_reuse::join;
+  std::chrono::milliseconds retention = default_retention;
+  id_reuse reuse = id_reuse::refuse;
   revision_map revisions{};
 };
 

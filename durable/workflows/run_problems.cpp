@@ -1,6 +1,7 @@
 #include "durable/workflows/run_problems.hpp"
 
 #include "base/readable_text.hpp"
+#include "base/stack_trace.hpp"
 #include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
@@ -34,6 +35,12 @@ void find_run_problems(const node_context& node, std::vector<problem>& out) {
     if (what == problem_kind::compensation_failed) {
       out.push_back({what, paths->front(), which + " is not fully undone: " + run.warning, run.ended_at,
                      paths->size()});
+    } else if (what == problem_kind::run_failed) {
+      constexpr std::size_t reason_size_max = 300;
+      out.push_back({what, paths->front(),
+                     which + " has failed, and nobody has asked for its result: " +
+                         std::string{cut_between_characters(without_stack(run.failure), reason_size_max)},
+                     run.ended_at, paths->size()});
     } else if (!run.lost_steps.empty()) {
       out.push_back({what, paths->front(),
                      which + " waits at step " + std::to_string(run.lost_steps.front()) +
@@ -44,6 +51,7 @@ void find_run_problems(const node_context& node, std::vector<problem>& out) {
   for (const auto& kind : kinds) {
     find(kind, problem_kind::compensation_failed, requests::compensation_failed);
     find(kind, problem_kind::reply_lost, reply_lost);
+    find(kind, problem_kind::run_failed, unheard_failure);
   }
 }
 

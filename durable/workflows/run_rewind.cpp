@@ -3,6 +3,7 @@
 #include "base/json_parse.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/node_context.hpp"
 #include "durable/encoding/message_tree.hpp"
 #include "durable/outputs/turn_outputs.hpp"
@@ -36,9 +37,12 @@ bool run_rewind::restart() {
       return run_.next_input || of.continuations == run_.continuations;
     });
     const auto& first = entries.front();
-    const bool keeps_note =
-        has_given_value(first.note) && first.spec.input &&
+    const bool has_same_input =
+        first.spec.input &&
         (!run_.next_input || are_equal(turn_.context().kind, *first.spec.input, *run_.next_input));
+    const bool keeps_note = has_same_input && has_given_value(first.note);
+    // An approval holds only for the input that it was given for.
+    if (has_same_input && !has_defect("retry_drops_signals")) redeliver(plan_reset(entries, 1).redelivered);
     begin_history(run_.next_input ? run_.next_input : first.spec.input);
     if (keeps_note) history_.append({.what = history_entry::event::noted, .note = first.note});
   } else if (run_.restart == run_restart::reset) {
@@ -60,6 +64,7 @@ bool run_rewind::restart() {
   const auto how = std::exchange(run_.restart, run_restart::none);
   run_.next_input = nullptr;
   run_.is_cancelled = false;
+  if (run_.callers.empty()) run_.is_unheard = is_upgraded_everywhere(turn_.context().node.schema);
   run_.cleanup = run_cleanup::none;
   run_.failure.clear();
   run_.warning.clear();
@@ -74,12 +79,15 @@ bool run_rewind::restart() {
   return true;
 }
 
-void run_rewind::cut_history(const std::vector<history_entry>& entries) {
-  auto plan = plan_reset(entries, run_.reset_step);
-  if (has_defect("reset_drops_signals")) plan.redelivered.clear();
-  for (auto step = plan.redelivered.rbegin(); step != plan.redelivered.rend(); ++step)
+void run_rewind::redeliver(const std::vector<step_state>& steps) {
+  for (auto step = steps.rbegin(); step != steps.rend(); ++step)
     history_.inbox_of(step->start->spec.kind)
         .push_front(*step->end->outcome.result, history_.take_caller(step->start->step));
+}
+
+void run_rewind::cut_history(const std::vector<history_entry>& entries) {
+  auto plan = plan_reset(entries, run_.reset_step);
+  if (!has_defect("reset_drops_signals")) redeliver(plan.redelivered);
   for (auto& entry : plan.kept) {
     if (entry.spec.kind == step_kind::child && !entry.spec.undone_at) entry.spec.undone_at = run_.undone_at;
   }

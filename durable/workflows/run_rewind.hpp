@@ -8,6 +8,7 @@
 #pragma once
 
 #include "durable/workflows/run_part.hpp"
+#include "durable/workflows/step_states.hpp"
 
 namespace posthorn::workflows {
 
@@ -21,6 +22,8 @@ public:
   [[nodiscard]] bool restart();
 
 private:
+  // Puts the signals and updates that these steps have taken before those that wait.
+  void redeliver(const std::vector<step_state>& steps);
   void cut_history(const std::vector<history_entry>& entries);
   // Makes these entries the history, and sends their open steps again.
   void rewrite_history(std::vector<history_entry> entries);

@@ -1,13 +1,20 @@
 #include "durable/workflows/run_start.hpp"
 
 #include "base/readable_text.hpp"
+#include "broker/interfaces/actor_directory.hpp"
+#include "broker/interfaces/actor_names.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
 #include "broker/node_context.hpp"
 #include "durable/kinds/kind_stats.hpp"
+#include "durable/kinds/kind_table.hpp"
 #include "durable/state/actor_entries.hpp"
 #include "durable/workflows/run_events.hpp"
+#include "durable/workflows/run_names.hpp"
 #include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/start_request.hpp"
+#include "durable/workflows/unread_messages.hpp"
 #include "mailbox/message/calling_user.hpp"
 #include "persist/tables/actor_records.hpp"
 
@@ -40,6 +47,8 @@ void run_start::on_start(value input) {
   if (const auto why = again == run_restart::none ? "" : ending_.undo_in_doubt(); !why.empty())
     return callers_.decline("the run " + in_quotes(turn_.self()) + " cannot run again yet: " + why);
   if (run_.state != run_state::none) callers_.note_joiner();
+  if (run_.state == run_state::none) run_.is_unheard = is_upgraded_everywhere(turn_.context().node.schema);
+  if (run_.is_unheard && !headers.is_detached && is_from_listener()) run_.is_unheard = false;
   if (run_.has_ended() && again == run_restart::none) {
     callers_.tell(turn_.caller(), raw_turn::reply_way::now);
     return history_.save();
@@ -59,13 +68,15 @@ void run_start::on_start_request(std::span<const std::byte> body) {
   auto asked = start_request::of(turn_.context().kind, body);
   check_size(turn_.context().kind, asked.input);
   if (!asked.reuse) asked.reuse = start_headers::of(turn_.message().properties()).reuse;
-  const bool only_signals = asked.message && !run_.has_ended() && asked.reuse != id_reuse::refuse;
+  const bool only_signals =
+      asked.message && run_.state != run_state::none && !run_.has_ended() && asked.reuse != id_reuse::refuse;
   if (!only_signals &&
       !admit_start(asked.input, asked.reuse.value_or(workflow_.reuse), run_.parent_continuations))
     return;
   const bool starts = run_.state == run_state::none;
   if (starts) {
     run_.parent = run_record::no_parent;
+    run_.is_unheard = is_upgraded_everywhere(turn_.context().node.schema);
     begin_run(std::move(asked.input));
   }
   if (asked.message && (!run_.has_live_code() || run_.is_cancelled))
@@ -106,7 +117,8 @@ void run_start::begin_run(value input) {
 }
 
 bool run_start::admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations) {
-  if (run_.state == run_state::none || has_defect("reuse_joins")) return true;
+  if (run_.state == run_state::none) return admit_first_start(policy);
+  if (has_defect("reuse_joins")) return true;
   const bool is_parent = is_from_parent();
   const auto asked = requests::options::of(turn_.message().properties());
   const auto first = history_.first_input();
@@ -132,6 +144,16 @@ bool run_start::admit_start(const value& input, id_reuse policy, std::uint64_t p
   return true;
 }
 
+bool run_start::admit_first_start(id_reuse policy) {
+  if (policy == id_reuse::start_new || !has_kept_name(turn_)) return true;
+  // A parent that was retried or reset repeats its step, which is no reuse.
+  const auto asked = requests::options::of(turn_.message().properties());
+  if (is_from_parent() && (asked.is_retried || asked.undone_at != 0)) return true;
+  callers_.decline("the run " + in_quotes(turn_.self()) +
+                   " has ended, and its history is erased: use another id, or the policy 'new'");
+  return false;
+}
+
 bool run_start::replace_run() {
   const auto why = run_.has_failed_compensation ? "retry or skip its failed compensation"
                    : !run_.callers.empty()      ? "its parent still waits for it"
@@ -142,6 +164,7 @@ bool run_start::replace_run() {
   }
   steps_.forget_closing();
   history_.clear();
+  dead_letter_unread(turn_, history_);
   history_.signals.clear();
   history_.updates.clear();
   history_.forget_first_input();
@@ -157,6 +180,16 @@ bool run_start::is_from_parent() const {
   const auto caller = turn_.caller();
   return requests::is_step(caller.to, caller.correlation) &&
          (run_.parent.empty() || run_.parent == caller.to);
+}
+
+// An actor names itself as `reply_to` in each message, and a schedule only counts the failures of its runs.
+bool run_start::is_from_listener() const {
+  const auto to = turn_.reply_to().value_or("");
+  if (to.empty() || is_builtin_actor(to)) return false;
+  const auto& node = turn_.context().node;
+  return is_name_of_client(to) || requests::options::of(turn_.message().properties()).replies_always ||
+         turn_.correlation_id().value_or("").starts_with(requests::question_start) ||
+         !kinds_of(node).may_lack_handler(to, error_reply_type);
 }
 
 // Notes who starts the run. Only the parent that first started it can make it run again.
@@ -180,6 +213,10 @@ run_restart run_start::restart_for_parent() {
 void run_start::on_join() {
   if (callers_.refuse_if_missing()) return;
   if (run_.state == run_state::none) throw run_stopped{stop_reason(turn_)};
+  if (run_.is_unheard && is_from_listener()) {
+    run_.is_unheard = false;
+    if (run_.state == run_state::failed) history_.save();
+  }
   if (run_.has_ended()) return callers_.tell(turn_.caller(), raw_turn::reply_way::now);
   callers_.note_joiner();
   if (callers_.add_caller()) history_.save();

@@ -2,6 +2,7 @@
 //
 // 1. A start replaces only a run that has ended, and owes nothing.
 // 2. Only the parent that first started a run can make it run again.
+// 3. The name of a run outlives its retention (run_names.hpp).
 //
 // Ownership   lives as long as its turn.
 // Threads     the handler's.
@@ -26,7 +27,10 @@ private:
   void begin_run(value input);
   // Applies the policy to a run that exists, and erases that run if a new one replaces it. Returns false after a refusal.
   [[nodiscard]] bool admit_start(const value& input, id_reuse policy, std::uint64_t parent_continuations);
+  [[nodiscard]] bool admit_first_start(id_reuse policy);
   [[nodiscard]] bool replace_run();
+  // Returns true if the sender of the turn's message would learn that the run has failed.
+  [[nodiscard]] bool is_from_listener() const;
   [[nodiscard]] bool is_from_parent() const;
   [[nodiscard]] run_restart restart_for_parent();
 

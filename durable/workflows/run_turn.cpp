@@ -11,6 +11,7 @@
 #include "durable/workflows/run_start.hpp"
 #include "durable/workflows/step_heartbeats.hpp"
 #include "durable/workflows/step_outputs.hpp"
+#include "durable/workflows/unread_messages.hpp"
 #include "mailbox/message/properties.hpp"
 
 namespace posthorn::workflows {
@@ -78,6 +79,8 @@ void run_turn::on_signal(const value& signal) {
     refuse(std::string{run_ended_reason});
     if (turn_.reply_to()) return;
   }
+  if (run_.has_ended() && !keeps_unread_messages(turn_, run_))
+    return callers_.decline(std::string{run_ended_reason});
   if (!driver_.keep_message(step_kind::signal, signal)) return;
   if (run_.has_ended()) turn_.count(run_event::unread_signal);
   driver_.offer_messages();

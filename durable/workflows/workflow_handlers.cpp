@@ -7,6 +7,7 @@
 #include "durable/turns/run_indexing.hpp"
 #include "durable/workflow.capnp.h"
 #include "durable/workflows/run_export.hpp"
+#include "durable/workflows/run_problems.hpp"
 #include "durable/workflows/run_report.hpp"
 #include "durable/workflows/run_waits.hpp"
 
@@ -38,8 +39,8 @@ void add_run_handlers(actor_kind& kind, const std::shared_ptr<const workflow_def
   };
   kind.indexes[std::string{requests::run_problem_index}] = [](bytes record) {
     if (has_lost_steps(record)) return std::optional{std::string{reply_lost}};
-    return has_failed_compensation(record) ? std::optional{std::string{requests::compensation_failed}}
-                                           : std::nullopt;
+    if (has_failed_compensation(record)) return std::optional{std::string{requests::compensation_failed}};
+    return has_failed_unheard(record) ? std::optional{std::string{unheard_failure}} : std::nullopt;
   };
   kind.journal.same_state = [](bytes a, bytes b) { return std::ranges::equal(a, b); };
   kind.is_workflow = true;

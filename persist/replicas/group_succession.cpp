@@ -7,6 +7,9 @@
 
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replica_transaction.hpp"
+#include "persist/tables/name_rows.hpp"
+
+#include <algorithm>
 
 namespace posthorn {
 
@@ -31,6 +34,7 @@ std::string succession_key(group_id replaced) {
 
 result<bool> replica_transaction::pass_on(const group_succession& plan, std::size_t count_max) {
   expects(!plan.to.successors.empty(), "a group has a successor");
+  if (auto r = pass_names_on(plan); !r) return r.error();
   const auto is_ready = plan.is_partial ? relabel_for(plan, count_max) : result<bool>{true};
   if (!is_ready) return is_ready;
   if (auto r = *is_ready ? pass_outboxes_on(plan) : result<void>{}; !r) return r.error();
@@ -44,6 +48,43 @@ result<bool> replica_transaction::pass_on(const group_succession& plan, std::siz
     return r.error();
   successions_.reset();
   return true;
+}
+
+// The names of ended runs stay where they are. Each successor gets its part of their range, and the rest is erased.
+result<void> replica_transaction::pass_names_on(const group_succession& plan) {
+  std::vector<name_range> ranges;
+  const auto listed = read().each_row(plan.from, replica_key::path, name_range::path_prefix,
+                                      [&ranges](std::string_view member, auto) {
+                                        auto range = name_range::of_path(member);
+                                        if (!range) return false;
+                                        ranges.push_back(std::move(*range));
+                                        return true;
+                                      });
+  if (!listed) return listed;
+  auto successors = plan.to.successors;
+  std::ranges::sort(successors, {}, [](const auto& one) { return one.range.first; });
+  for (const auto& range : ranges) {
+    const auto path_of = [&range](std::int64_t first, std::int64_t last) {
+      return name_range{range.kind, {static_cast<std::uint32_t>(first), static_cast<std::uint32_t>(last)}}
+          .path();
+    };
+    std::int64_t next = range.positions.first;
+    const auto erase_up_to = [&](std::int64_t last) {
+      return next <= last ? tables_.actors.entries().erase(txn_, {path_of(next, last)}) : result<void>{};
+    };
+    for (const auto& one : successors) {
+      const std::int64_t first = std::max(one.range.first, range.positions.first);
+      const std::int64_t last = std::min(one.range.last, range.positions.last);
+      if (last < first || !plan.to.keys.contains(range.kind)) continue;
+      if (auto r = erase_up_to(first - 1); !r) return r;
+      if (auto r = add_member(key_under(one.id.value, replica_key::path, path_of(first, last))); !r) return r;
+      next = last + 1;
+    }
+    if (auto r = erase_up_to(range.positions.last); !r) return r;
+    const auto row = key_under(plan.from.value, replica_key::path, range.path());
+    if (auto r = txn_.erase(tables_.group_members, as_key(row)); !r) return r;
+  }
+  return {};
 }
 
 // The plan is not stored: after a crash, the node may found other successors, or none.

@@ -57,7 +57,14 @@ result<void> dissolve_exchanges(write_transaction& txn, const store_tables& tabl
 
 }  // namespace
 
-result<void> replica_transaction::adopt(group_id group, std::span<const mailbox_id> mailboxes) {
+result<void> replica_transaction::adopt(group_id group, std::span<const mailbox_id> mailboxes,
+                                        std::span<const std::string> name_ranges) {
+  for (const auto& path : name_ranges) {
+    const auto first = tables_.actors.entries().read(txn_.handle(), {path, {}, {}, 1});
+    if (!first) return first.error();
+    if (first->empty()) continue;
+    if (auto r = add_member(key_under(group.value, replica_key::path, path)); !r) return r;
+  }
   const auto deliveries = tables_.deliveries.read(txn_.handle());
   if (!deliveries) return deliveries.error();
   const past_deliveries none;

@@ -53,7 +53,8 @@ public:
 
   // `adopt` moves mailboxes of this node into the group. `dissolve` turns the mailboxes of all groups into
   // mailboxes of this node. Both are defined in replica_adoption.cpp.
-  result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
+  result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes,
+                     std::span<const std::string> name_ranges);
   result<void> dissolve();
 
 private:
@@ -75,6 +76,7 @@ private:
   result<void> adopt_one(group_id group, mailbox_id mailbox, const past_deliveries& known);
   result<void> erase_mailbox_rows(group_id label, mailbox_id mailbox, sequence_range range);
   result<void> pass_outboxes_on(const group_succession& plan);
+  result<void> pass_names_on(const group_succession& plan);
   result<bool> relabel_for(const group_succession& plan, std::size_t count_max);
   result<bool> relabel_rows(const stored_successions& known, group_id label, std::size_t count_max);
   result<void> relabel_mailbox(const stored_successions& known, group_id label, mailbox_id mailbox);

@@ -365,10 +365,12 @@ result<void> replica_writer::end_copy(group_id group, std::uint64_t index) {
   return restart_at(group, index, [&](replica_transaction& txn) { return txn.write_index(group, index); });
 }
 
-result<void> replica_writer::adopt(group_id group, std::span<const mailbox_id> mailboxes) {
+result<void> replica_writer::adopt(group_id group, std::span<const mailbox_id> mailboxes,
+                                   std::span<const std::string> name_ranges) {
   if (stored_index(group) != 0) return {};
   if (auto r = store_.empty_log(); !r) return r;
-  return restart_at(group, 1, [&](replica_transaction& txn) { return txn.adopt(group, mailboxes); });
+  return restart_at(group, 1,
+                    [&](replica_transaction& txn) { return txn.adopt(group, mailboxes, name_ranges); });
 }
 
 result<void> replica_writer::erase(group_id group) {

@@ -100,8 +100,9 @@ public:
   // See `clear_for_copy`. A damaged replica keeps nothing without an audit.
   result<std::string> begin_copy(group_id group, const segment_audit* audit = nullptr);
   result<void> end_copy(group_id group, std::uint64_t index);
-  // Does nothing if the group has an index already.
-  result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
+  // Does nothing if the group has an index already. `name_ranges` has paths of persist/tables/name_rows.hpp.
+  result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes,
+                     std::span<const std::string> name_ranges = {});
   result<void> erase(group_id group);
   // Erases up to `count_max` actors or mailboxes of a group that has at least that many actors, and sets its index
   // to 0. Returns false if it has fewer. Call it until then before `erase` and `begin_copy`, whose one transaction

@@ -2,6 +2,7 @@
 
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
+#include "persist/tables/name_rows.hpp"
 #include "persist/tables/run_index.hpp"
 
 #include <algorithm>
@@ -90,6 +91,8 @@ result<void> entry_tables::write(write_transaction& txn, const entry_write& chan
 
 result<void> entry_tables::write(write_transaction& txn, std::string_view path, std::string_view key,
                                  const std::vector<std::byte>* value) const {
+  if (const auto names = name_range::of_path(path))
+    return write_name_row(txn, entries_, *names, key, value != nullptr);
   const auto stored_key = name_key(path, key);
   const bool puts = value != nullptr;
   if (is_index_entry(key)) {
@@ -104,6 +107,8 @@ result<void> entry_tables::write(write_transaction& txn, std::string_view path, 
 }
 
 result<void> entry_tables::erase(write_transaction& txn, const entry_range& which) const {
+  if (const auto names = name_range::of_path(which.path))
+    return erase_name_rows(txn, entries_, *names, which);
   const auto prefix = name_key(which.path, which.prefix);
   auto rows = cursor::open(txn.handle(), entries_);
   if (!rows) return rows.error();
@@ -122,6 +127,7 @@ result<void> entry_tables::erase(write_transaction& txn, const entry_range& whic
 }
 
 result<std::vector<actor_entry>> entry_tables::read(MDB_txn* txn, const entry_range& which) const {
+  if (const auto names = name_range::of_path(which.path)) return read_name_rows(txn, entries_, *names, which);
   std::vector<actor_entry> out;
   const auto prefix = name_key(which.path, which.prefix);
   auto rows = cursor::open(txn, entries_);

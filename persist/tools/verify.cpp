@@ -21,6 +21,7 @@
 #include "persist/tables/definitions.hpp"
 #include "persist/tables/kept_clock.hpp"
 #include "persist/tables/message_record.hpp"
+#include "persist/tables/name_rows.hpp"
 #include "persist/tables/past_deliveries_table.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/receipt_table.hpp"
@@ -226,6 +227,7 @@ private:
     }
   }
   void count_logged(const recent_actor& actor) {
+    if (actor.path.starts_with(name_range::path_prefix)) return;
     const auto count = [&](std::uint64_t& total, const auto& records) {
       total += records.size();
       for (const auto& one : records) check_tag("actor " + std::string{actor.path} + ": ", one);
@@ -358,6 +360,10 @@ private:
     const auto indexes = table("indexes");
     std::uint64_t indexed = 0, rows = 0;
     each("entries", [&](const cursor::item& item) {
+      if (is_name_row(item)) {
+        if (const auto checked = check_name_row(item); !checked) problem(checked.error().text);
+        return;
+      }
       ++report_.actor_entries;
       const auto stored = read_entry_record(item);
       if (!stored) return problem(stored.error().text);

@@ -295,7 +295,7 @@ TEST_CASE("a group that adopts grows by copies, and only onto nodes that keep qu
   at.found({0}, 3, true);
   at.run_for(ms{200});
   REQUIRE(!at.leader());
-  at[0].store.adopt(at.first, {}, [] {});
+  at[0].store.adopt(at.first, {}, {}, [] {});
   at.join(false);
   CHECK(at.calms(1));
   at.join();
@@ -342,7 +342,7 @@ TEST_CASE("a group with one voter confirms nothing until a second has its copy, 
   at.histories[at.first].adopted = content;
   at.hosts[1].disk.delay = ms{40};
   at.found({0}, 3, true);
-  at[0].store.adopt(at.first, {}, [] {});
+  at[0].store.adopt(at.first, {}, {}, [] {});
   at.load_interval = ms{5};
   REQUIRE(at.run_until(ms{60'000}, [&at] { return at.confirmed_count > 0; }));
   CHECK((at.hosts[1].disk.copy_count == 0) == is_large);

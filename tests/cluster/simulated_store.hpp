@@ -108,7 +108,7 @@ public:
     });
   }
 
-  void adopt(group_id group, std::vector<mailbox_id>, work done) override {
+  void adopt(group_id group, std::vector<mailbox_id>, std::vector<std::string>, work done) override {
     disk_.groups[group].index = 1;
     thread_.post(std::move(done));
   }

@@ -11,6 +11,7 @@
 #include "durable/controls/core/control_call.hpp"
 #include "durable/controls/search/run_query.hpp"
 #include "durable/kinds/actor_kind.hpp"
+#include "durable/kinds/kept_names.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/led_shards.hpp"
 #include "durable/kinds/stored_actors.hpp"
@@ -124,11 +125,12 @@ private:
     next.is_run = kind && kind->is_workflow;
     const bool is_living = *stored && (*stored)->life != actor_life::forgotten;
     if (what_ == order_text::verb::erase) {
-      next.needs_command = *stored || node_.durable->find_awake(next.name) != nullptr;
+      next.needs_command =
+          *stored || node_.durable->find_awake(next.name) != nullptr || is_kept_name(node_, next.name);
     } else if (what_ == order_text::verb::find_family) {
       next.needs_command = is_living && next.is_run;
     } else {
-      next.needs_command = next.erasure->existed = is_living;
+      next.needs_command = next.erasure->existed = is_living || is_kept_name(node_, next.name);
     }
     actors_.push_back(std::move(next));
   }

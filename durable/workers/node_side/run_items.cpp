@@ -332,15 +332,15 @@ run_result run_result_in(const fields& result, bool is_capnp) {
   } else if (verdict == "continued") {
     out.continuation =
         is_capnp ? flat_message_in(result) : value_in(result, "body", kind_manifest::start_type);
-    if (result.has("unread")) {
-      for (const auto& one : result.objects("unread")) out.unread_signals.insert(step_in(one, "step"));
-    }
   } else if (verdict == "stopped") {
     out.stop_reason = reason_in(result);
     out.has_hung = result.flag("hung");
     if (result.has("matched")) out.matched = static_cast<std::size_t>(result.number("matched"));
   } else if (verdict != "waiting") {
     throw invalid_item{"its verdict is unknown"};
+  }
+  if (result.has("unread")) {
+    for (const auto& one : result.objects("unread")) out.unread_signals.insert(step_in(one, "step"));
   }
   out.has_ended = out.ending || (out.continuation && !is_capnp) || result.flag("ended");
   return out;

@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "durable/encoding/known_types.hpp"
+#include "durable/kinds/kept_names.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/scheduler/shared_scheduler.hpp"
 #include "durable/turns/json_bodies.hpp"
@@ -215,7 +216,8 @@ private:
     if (actor_.state.state.empty()) {
       auto begun =
           is_for_step || actor_.memory ? std::nullopt : begin_event_in(kind, in.asked, message, clock.date());
-      if (!begun) return turn_wait::none;
+      if (!begun || kept_names{actor_.node, kind, actor_.port.group}.contains(actor_.name, begun->at))
+        return turn_wait::none;
       const auto now = begun->at;
       return ask_ahead(in, run_question::for_replay({std::move(*begun)}, /*is_probe=*/false), now,
                        in.trace != nullptr ? in.trace->traceparent() : std::string{});
