@@ -7,6 +7,7 @@
 #include <boost/json.hpp>
 #include <catch2/catch_test_macros.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -61,6 +62,14 @@ struct program_step {
   }
 };
 
+struct sender_at_end {
+  ~sender_at_end() { w.send<Deposit>(to, amount(number)); }
+
+  workflow& w;
+  std::string to;
+  const json::value& number;
+};
+
 class interpreter {
 public:
   interpreter(workflow& w, execution& of) : w_{w}, run_{of} {}
@@ -71,6 +80,10 @@ public:
       if (verb == "start" || verb == "await" || verb == "any" || verb == "all" || verb == "if") {
         const auto waiting = wait_for(&operation.as_array());
         co_await waiting;
+      } else if (verb == "finally") {
+        const sender_at_end sender{w_, text_in(operation.at(2)), operation.at(3)};
+        const auto inner = run(&operation.at(1));
+        co_await inner;
       } else {
         apply(operation.as_array());
       }
@@ -214,6 +227,7 @@ posthorn::workflows::step_spec spec_in(const json::value& entry) {
   out.digest = static_cast<std::uint32_t>(number_in(entry, "digest"));
   out.release = static_cast<std::uint32_t>(number_in(entry, "release"));
   out.revision = static_cast<std::uint16_t>(number_in(entry, "revision"));
+  out.unwinds = entry.as_object().contains("unwinds");
   return out;
 }
 
@@ -357,7 +371,11 @@ std::map<std::string, json::value> read_vectors() {
     text << std::ifstream{file.path()}.rdbuf();
     const auto vectors = parsed(text.str());
     for (const auto& vector : vectors.as_array()) {
-      if (field_or(vector, "format", "capnp") == "capnp") out.emplace(text_in(vector.at("name")), vector);
+      const auto languages = field_or(vector, "languages", parsed(R"(["cpp"])"));
+      const bool is_for_cpp =
+          std::ranges::any_of(languages.as_array(), [](const json::value& one) { return one == "cpp"; });
+      if (is_for_cpp && field_or(vector, "format", "capnp") == "capnp")
+        out.emplace(text_in(vector.at("name")), vector);
     }
   }
   return out;
