@@ -19,6 +19,10 @@ executable('bench_search', 'search.cpp', workflow_capnp[1], build_by_default: fa
   dependencies: [allocator_dep, posthorn_api_dep, cli11_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
+executable('bench_names', 'names.cpp', build_by_default: false,
+  dependencies: [allocator_dep, posthorn_api_dep, cli11_dep,
+    declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
+      include_directories: include_directories('.', is_system: true))])
 executable('counter_node', 'counter_node.cpp', build_by_default: false,
   dependencies: [allocator_dep, posthorn_api_dep, node_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],

@@ -149,9 +149,13 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'unknown_type':
       return { ...seen, title: `Messages are waiting for a program that handles their type`, detail };
     case 'compensation_failed':
+    case 'run_failed':
     case 'workflow_stopped': {
-      const isStopped = problem.code === 'workflow_stopped';
-      const [state, what] = isStopped ? ['stopped', 'stopped'] : [problem.code, 'a failed compensation'];
+      const [state, what] = {
+        compensation_failed: ['compensation_failed', 'a failed compensation'],
+        run_failed: ['failed', 'failed unnoticed'],
+        workflow_stopped: ['stopped', 'stopped'],
+      }[problem.code];
       const [, kind = '', ...id] = namesIn(path);
       return {
         ...seen,

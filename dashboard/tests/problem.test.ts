@@ -89,6 +89,11 @@ test('an incomplete index names its kind, and links to an omitted actor', () => 
   assert.equal(told.href, '/actors?name=order%2F&actor=order%2F7');
 });
 
+test('a failure without a listener leads to its run', () => {
+  const told = tell(aProblem('run_failed', '/actors/order/7', 1));
+  assert.deepEqual([told.title, told.look], ['The run order/7 has failed unnoticed', 'See the run']);
+});
+
 test('a warning of a worker names its workflow, and keeps its text', () => {
   for (const [code, what] of [
     ['unread_signal', 'has not read a message'],

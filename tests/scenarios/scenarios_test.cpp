@@ -27,10 +27,9 @@ public:
             .with(box_kind(*code),
                   posthorn::workflow_kind<Script, Line>("flow", flow_code{code})
                       .signals<Line>()
-                      .update<Notes, Line>(),
-                  posthorn::workflow_kind<Script, Line>("strict", flow_code{code})
-                      .signals<Line>()
-                      .reuse(posthorn::id_reuse::refuse)));
+                      .update<Notes, Line>()
+                      .reuse(posthorn::id_reuse::join),
+                  posthorn::workflow_kind<Script, Line>("strict", flow_code{code}).signals<Line>()));
     declare_queue("published");
     bind("published", "amq.topic", "#");
   }

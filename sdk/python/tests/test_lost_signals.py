@@ -41,15 +41,22 @@ def send(run: Any, value: object) -> None:
     run.signal(posthorn.Signal.remote("pay", type(value)), value)
 
 
+def reasons_in(node: Any) -> list[str]:
+    """Leaves out the dead letters, which the skipped signals have become."""
+    assert {problem.kind for problem in node.problems()} <= {"unread_signal", "dead_letters"}
+    return [problem.reason for problem in node.problems() if problem.kind == "unread_signal"]
+
+
 def test_a_signal_that_only_the_new_release_can_read_is_listed_by_both(posthorn_node: Any) -> None:
     old, new = release(Narrow), release(Wide)
     node = posthorn_node([old])
     run = node.start(old, "1")
     node.deploy([new], keep_old=True)
     send(run, Wide("cash"))
-    (problem,) = node.problems()
-    assert problem.kind == "unread_signal"
-    assert "'order/1', its code has skipped the signal 'pay': invalid signal: how: expected 'card'" in problem.reason
+    node.advance(1)
+    assert len(node.dead_letters("order")) == 1
+    (reason,) = reasons_in(node)
+    assert "'order/1', its code has skipped the signal 'pay': invalid signal: how: expected 'card'" in reason
 
     report = posthorn.check_runs([new], node)
     assert report.passed and "order/1 has a warning: earlier code has skipped the signal 'pay'" in str(report)
@@ -57,8 +64,8 @@ def test_a_signal_that_only_the_new_release_can_read_is_listed_by_both(posthorn_
 
     node.deploy([new])
     node.advance(4000)
-    (problem,) = node.problems()
-    assert "'order/1', earlier code has skipped the signal 'pay', which this code can read" in problem.reason
+    (reason,) = reasons_in(node)
+    assert "'order/1', earlier code has skipped the signal 'pay', which this code can read" in reason
     send(run, Wide("cash"))
     assert run.result() == "cash"
 
@@ -106,6 +113,6 @@ def test_senders_cannot_fill_the_list_of_problems(posthorn_node: Any, caplog: py
         run = node.start(order, str(id))
         send(run, Wide("cash"))
         send(run, Wide("cash"))
-    reasons = [problem.reason for problem in node.problems()]
+    reasons = reasons_in(node)
     assert (len(reasons), sum("lists no further such runs" in reason for reason in reasons)) == (8, 1)
     assert sum("skipped a signal 'pay'" in message for message in caplog.messages) == 24

@@ -27,10 +27,15 @@ test('both releases list a signal that only the new one can read', async t => {
   await run.signal(signal('pay', wide), { how: 'cash' });
   const problems = await node.problems();
   assert.deepEqual(
-    problems.map(({ kind }) => kind),
+    problems.map(({ kind }) => kind).filter(kind => kind !== 'dead_letters'),
     ['unread_signal'],
   );
-  assert.match(problems[0]!.reason, /'order\/1', its code has skipped the signal 'pay': invalid signal: how/);
+  await node.advance('1s');
+  assert.deepEqual(
+    (await node.deadLetters(old)).map(letter => letter.body),
+    [{ how: 'cash' }],
+  );
+  assert.match(await problemsOf(node), /'order\/1', its code has skipped the signal 'pay': invalid signal: how/);
 
   const [before, after] = [await checkRuns([old], node), await checkRuns([next], node)];
   assert.deepEqual([before.warnings, after.stopping], [[], []]);

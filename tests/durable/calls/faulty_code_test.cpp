@@ -92,7 +92,7 @@ TEST_CASE("a run whose code crashes the node stops, and continues with fixed cod
   CHECK(status == 0);
   CHECK(crashes == 3);
   CHECK(with_node_process(directory.path(), release::fixed, [](node& running) {
-          const auto result = running.ask<Deposit, Balance>("order/1", timeout, amount(8));
+          const auto result = running.ask<Deposit, Balance>("order/1", timeout, amount(7));
           return result ? static_cast<int>((*result)->get().getAmount()) : 2;
         }) == 7);
 }

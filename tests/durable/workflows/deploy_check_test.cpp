@@ -100,9 +100,8 @@ TEST_CASE_METHOD(world, "a program starts, updates and resets a run", "[workflow
             .value()
             ->get()
             .getAmount() == 11);
-  CHECK_FALSE(node.start_run<Deposit>("sum/1", amount(11)).value());
-  CHECK_THAT(node.start_run<Deposit>("sum/1", amount(11), {.reuse = id_reuse::refuse}).error().text,
-             ContainsSubstring("another input"));
+  CHECK_FALSE(node.start_run<Deposit>("sum/1", amount(11), {.reuse = id_reuse::join}).value());
+  CHECK_THAT(node.start_run<Deposit>("sum/1", amount(11)).error().text, ContainsSubstring("another input"));
   CHECK(node.signal_with_start<Deposit, Announce>("sum/2").value());
   const auto stale = node.plan_reset("sum/1", 1).value();
   for (int round = 0; round < 2; ++round) CHECK(update(2, "k").value()->get().getAmount() == 13);

@@ -51,14 +51,17 @@ struct world {
                       }).retry({.attempts_max = 3, .first_delay = 1s}));
   }
 
-  // `code` can be replaced, as a new release would.
+  // `code` can be replaced, as a new release would. A start with any input gets the result of the run.
   using workflow_code = std::function<flow<Balance>(workflow&, Deposit::Reader)>;
   void add(const workflow_code& first) {
     code = std::make_shared<workflow_code>(first);
-    node.add(workflow_kind<Deposit, Balance>("run", [this](workflow& w, Deposit::Reader in) {
-               ++replays;
-               return (*code)(w, in);
-             }).query<Ask, Balance>());
+    node.add(workflow_kind<Deposit, Balance>("run",
+                                             [this](workflow& w, Deposit::Reader in) {
+                                               ++replays;
+                                               return (*code)(w, in);
+                                             })
+                 .query<Ask, Balance>()
+                 .reuse(id_reuse::join));
   }
   void deploy(const workflow_code& next) {
     code = std::make_shared<workflow_code>(next);

@@ -85,7 +85,7 @@ TEST_CASE_METHOD(outage, "the longest durations do not end at once", "[workflow]
   CHECK(keys.contains("charge"));
 }
 
-TEST_CASE_METHOD(outage, "unread signals stay with the run, and a retry reads them", "[workflow]") {
+TEST_CASE_METHOD(outage, "unread signals stay with a failed run, and a retry reads them", "[workflow]") {
   add([](workflow& w, Deposit::Reader) -> flow<Balance> {
     if (const auto paid = co_await act(w, "charge"); !paid) co_return paid;
     const auto first = co_await w.signal<Remind>();
@@ -99,7 +99,8 @@ TEST_CASE_METHOD(outage, "unread signals stay with the run, and a retry reads th
   CHECK(shown().at("unread_signals").as_array().size() == 2);
   repair_and_retry();
   CHECK(node.ask<Deposit, Balance>("run/1")->getAmount() == 7);
-  CHECK(shown().at("unread_signals").as_array().size() == 1);
+  CHECK(shown().at("unread_signals").as_array().empty());
+  CHECK(node.take("run.dead") != nullptr);
 }
 
 TEST_CASE_METHOD(outage, "thousands of waiting signals are read in order", "[workflow]") {

@@ -2,6 +2,7 @@
 #include "persist/replicas/group_succession.hpp"
 
 #include "mailbox/message/outbox_ids.hpp"
+#include "persist/tables/name_rows.hpp"
 #include "tests/persist/replica_bench.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
@@ -106,6 +107,50 @@ void copy_group(const shard_store& from, const replica_bench& to, group_id group
 }
 
 }  // namespace
+
+TEST_CASE("the names of ended runs follow their positions through an adoption, a split and a copy",
+          "[ended_runs]") {
+  const auto count_in = [](const replica_bench& of, shard_range range) {
+    return of.s->read_entries({name_range{"k", range}.path()}).value().size();
+  };
+  const std::vector<std::string> whole{name_range{"k"}.path()};
+  atomic_writes with;
+  for (std::uint64_t run = 1; run <= actor_count; ++run) {
+    const auto prefix = name_keys::prefix_of({shard_key::part::position}, std::to_string(run));
+    with.entries.push_back({whole.front(), {name_keys::with_end(prefix, 1)}});
+  }
+  SECTION("an adoption") {
+    replica_bench b;
+    const mailbox_write names{{}, nullptr, &with};
+    REQUIRE(b.s->commit({.mailboxes = {&names, 1}}));
+    REQUIRE(b.writer().adopt(parent, {}, whole));
+    REQUIRE(b.writer().pass_on(first_split(), 1).value());
+    REQUIRE(b.writer().erase(high));
+    CHECK(count_in(b, {}) == 20);
+    CHECK(b.verified().problem_count == 0);
+  }
+  SECTION("a split") {
+    shard_store b;
+    b.carry_out(change_of({}, {}, with));
+    b.pass_on(first_split());
+    b.pass_on(second_split());
+    const replica_bench copy;
+    copy_group(b, copy, lower);
+    CHECK(count_in(copy, {}) == 10);
+    CHECK(count_in(copy, {11, 20}) == 10);
+    CHECK(copy.reads().digest(lower).value().value() == b.digest_of(lower));
+    CHECK(count_in(b, {}) == actor_count);
+  }
+  SECTION("a split whose other successor is elsewhere") {
+    shard_store b;
+    b.carry_out(change_of({}, {}, with));
+    auto plan = plan_of(parent, {{high, {21, UINT32_MAX}}});
+    plan.is_partial = true;
+    for (bool is_done = false; !is_done;) is_done = b.writer().pass_on(plan, 1000).value();
+    CHECK(count_in(b, {0, 20}) == 0);
+    CHECK(count_in(b, {}) == 20);
+  }
+}
 
 TEST_CASE("a split touches no row of an actor, and its successors have their actors at once") {
   shard_store b;

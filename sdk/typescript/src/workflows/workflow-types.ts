@@ -18,7 +18,7 @@ export interface WorkflowOptions extends KindOptions {
   outputs?: readonly Output[];
   /** Applies to a start whose id already has a run. Default: `refuse`. */
   reuse?: IdReuse;
-  /** An ended run is then forgotten, and its id can start a new one. Default: 7 days. */
+  /** An ended run is then erased, and its id is free. Default: 7 days, and the id stays taken for 400. */
   retention?: Duration;
   /**
    * Raise a step's number to change its message or its arguments on purpose. A replay then accepts what it was given under another number.
