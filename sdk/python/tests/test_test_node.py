@@ -63,6 +63,24 @@ def test_a_test_sees_states_published_messages_and_dead_letters(posthorn_node):
     assert len(node.call(Counter.echo, "a", "x" * 2**20)) == 2**20
 
 
+@pytest.mark.parametrize(("options", "days"), [({}, 7), ({"key_retention": timedelta(days=30)}, 30)])
+def test_a_key_lasts_as_long_as_its_kind_says(posthorn_node, options, days):
+    @posthorn.actor("hook", **options)
+    class Hook:
+        count: int = 0
+
+        def add(self) -> int:
+            self.count += 1
+            return self.count
+
+    node = posthorn_node([Hook])
+    counts = [node.with_options(key="k").call(Hook.add, "a")]
+    for pause in (timedelta(days=days, hours=-1), timedelta(hours=2)):
+        node.advance(pause)
+        counts.append(node.with_options(key="k").call(Hook.add, "a"))
+    assert counts == [1, 1, 2]
+
+
 def test_time_passes_only_while_the_test_waits(posthorn_node):
     job = one_step(lambda: node.sleep(timedelta(hours=25)))
     node = posthorn_node([job, Counter])

@@ -53,6 +53,17 @@ test('a test sees states, published messages and dead letters', async t => {
   assert.ok((await node.call(counter, 'a').echo({ text })) === text);
 });
 
+test('a key lasts as long as its kind says', async t => {
+  const hook = actor('hook', { state: { count: 0 }, keyRetention: '30d', on: { add: turn => ++turn.state.count } });
+  const node = await started(t, [hook]);
+  const add = () => node.call(hook, 'a').add({}, { key: 'k' });
+  assert.equal(await add(), 1);
+  await node.advance('29d');
+  assert.equal(await add(), 1);
+  await node.advance('2d');
+  assert.equal(await add(), 2);
+});
+
 test('time passes only while the test waits', async t => {
   const job = oneStep(() => node.sleep('25h'));
   const node = await started(t, [job, counter]);
