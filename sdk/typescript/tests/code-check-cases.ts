@@ -45,6 +45,20 @@ async function countDown(w: W, count: number): Promise<void> {
   if (count > 0) await countDown(w, await w.step('next', () => count - 1));
 }
 
+async function locked<T>(w: W, code: () => Promise<T>): Promise<T> {
+  try {
+    return await code();
+  } finally {
+    w.send('lock/a', 'unlock'); // finally of a helper
+  }
+}
+
+class Lease {
+  constructor(w: W) {
+    w.onCancel(() => w.step('release', io.release));
+  }
+}
+
 class Flows {
   readonly #delay = '1h' as const;
 
@@ -59,6 +73,7 @@ const tested = /a promise is used as a truth value/;
 const random = /makes a random value.*w\.uuid/;
 const late = /a compensation reads '.*', which the workflow fills only after a later step/;
 const skipped = /a step in a `finally` block never runs/;
+const cancelled = /a cancellation skips this clean-up.*w\.onCancel/;
 
 export const wrongWorkflows: Record<string, [RegExp, Code]> = {
   assignment: [
@@ -141,6 +156,7 @@ export const wrongWorkflows: Record<string, [RegExp, Code]> = {
     changes,
     async w => {
       let lease = '';
+      w.onCancel(io.release);
       try {
         return await w.step('work', () => (lease = io.lease())); // read in finally
       } finally {
@@ -293,6 +309,40 @@ export const wrongWorkflows: Record<string, [RegExp, Code]> = {
       } finally {
         await w.step('release', io.release); // finally
       }
+    },
+  ],
+  'condition in finally': [
+    skipped,
+    async (w, { isHeld }) => {
+      w.onCancel(io.release);
+      try {
+        await w.continueAsNew();
+      } finally {
+        if (isHeld) await w.step('release', io.release); // condition in finally
+      }
+    },
+  ],
+  'finally without onCancel': [
+    cancelled,
+    async w => {
+      try {
+        await w.signal(io.done);
+      } finally {
+        if (io.isHeld) await w.call('lock/a', 'unlock'); // finally without onCancel
+      }
+    },
+  ],
+  'finally of a helper': [cancelled, w => locked(w, () => w.sleep('1h'))],
+  'callback of finally': [
+    cancelled,
+    w => w.sleep('1h').finally(() => w.setAttributes({ stage: 'idle' })), // callback of finally
+  ],
+  disposer: [
+    cancelled,
+    async w => {
+      const lock = { [Symbol.asyncDispose]: () => w.step('release', io.release) }; // disposer
+      await w.sleep('1h');
+      return lock;
     },
   ],
 };
@@ -452,6 +502,7 @@ export const rightWorkflows: Record<string, Code> = {
   },
   'a finally block that knows of the continuation': async w => {
     let continues = false;
+    w.onCancel(io.release);
     try {
       continues = await w.step('work', io.work);
       if (continues) return w.continueAsNew();
@@ -461,6 +512,7 @@ export const rightWorkflows: Record<string, Code> = {
     }
   },
   'a continuation after the block': async w => {
+    w.onCancel(io.release);
     for (let round = 0; ; round++) {
       try {
         await w.step('work', io.work);
@@ -470,7 +522,24 @@ export const rightWorkflows: Record<string, Code> = {
       if (round > 9) await w.continueAsNew();
     }
   },
+  'a finally block and a later handler': async w => {
+    await locked(w, async () => {
+      if (w.version('clean-up', 1)) w.onCancel(io.release);
+      await w.sleep('1h');
+    });
+  },
+  'a finally block and a class with a handler': w => locked(w, () => w.sleep('1h').then(() => new Lease(w))),
+  'a finally block that follows no wait': async w => {
+    try {
+      io.parse();
+    } finally {
+      await w.step('release', io.release);
+    }
+  },
+  'a finally block without an effect': w => w.sleep('1h').finally(() => w.log(`woken at ${w.now()}`)),
+  'a finally block in a step': w => w.step('work', () => io.work().finally(() => io.release(w.id))),
   'a continuation in the block': async w => {
+    w.onCancel(io.release);
     try {
       await w.step('work', io.work);
     } finally {

@@ -178,13 +178,8 @@ export abstract class Walker<Fact> {
         const atAnyEnd = this.facts;
         this.#branch([node.handler]);
         this.facts = node.handler ? [...after, ...this.facts] : after;
-        if (!node.finalizer) return;
         // The block also runs for the paths that leave the function.
-        const atEnd = this.facts;
-        for (const facts of [atAnyEnd, atEnd]) {
-          this.facts = facts;
-          this.walkFinally(node.finalizer);
-        }
+        if (node.finalizer) this.walkFinally(node.finalizer, [atAnyEnd, this.facts]);
         break;
       }
       case 'ReturnStatement':
@@ -204,8 +199,12 @@ export abstract class Walker<Fact> {
     }
   }
 
-  protected walkFinally(block: AnyNode): void {
-    this.evaluate(block);
+  /** Walks through the block once for the facts of each path. */
+  protected walkFinally(block: AnyNode, paths: readonly (readonly Fact[])[]): void {
+    for (const facts of paths) {
+      this.facts = facts;
+      this.evaluate(block);
+    }
   }
 
   /** Walks through code that runs any number of times. A second pass shows it the facts that it has made. */

@@ -3,7 +3,7 @@
 import * as crypto from 'node:crypto';
 import type { AnyNode } from 'acorn';
 import { type FunctionSource, isFunction, keyOf } from './function-source.js';
-import { Data, type Slot, type Value } from './values.js';
+import { Data, type Frame, type Slot, type Value } from './values.js';
 import { type Call, type Place, Walker } from './walker.js';
 
 type Fact = {
@@ -15,11 +15,28 @@ type Fact = {
   | { readonly is: 'captured' | 'missed'; readonly pass: object }
 );
 
+/** What keeps the code of a `finally` block from running. */
+interface Finally {
+  /** The run can be cancelled while its `try` block waits. */
+  readonly followsWait?: boolean;
+  /** The code awaits `w.continueAsNew` in the `try` block, so it never gets here. */
+  readonly isSkipped?: boolean;
+  /** The `conditionCount` at its start, if the code gets here after `w.continueAsNew`. Any step then stops the run. */
+  readonly continuedAt?: number;
+}
+
 const waits = /^(sleep|sleepUntil|signal|update|condition|any)$/;
 const effects = /^(step|call|activity|child)$/;
 const logs = /^(log|trace|debug|info|warn|error)$/;
-const messages = /^(send|publish|write)$/;
+const otherEffects = /^(send|publish|write|onFailure|setAttributes|report)$/;
+const disposers = /\bSymbol\.(dispose|asyncDispose)$/;
 const emptyValues = /^(undefined|void 0|null|false|!1|''|"")$/;
+
+const skippedByContinuation =
+  'a step in a `finally` block never runs after `w.continueAsNew`. Continue as new after the block';
+const skippedByCancellation =
+  'a cancellation skips this clean-up, because it runs no `finally` block. ' +
+  'Register the clean-up with `w.onCancel` too, behind `w.version` if runs are open';
 
 export class WorkflowRules extends Walker<Fact> {
   /** It exists inside of the function of a step, a compensation or `w.run`. */
@@ -34,9 +51,16 @@ export class WorkflowRules extends Walker<Fact> {
   #stepCount = 0;
   /** The code has read `w.isReplaying` since its last step, so a random value may be only for a log or metric. */
   #mayBeLogging = false;
-  #continuations = { count: 0, countAtTry: 0 };
-  /** The `conditionCount` at the start of a `finally` block that `w.continueAsNew` skips. */
-  #skippedAt: number | undefined;
+  #awaitCount = 0;
+  /** For each `w.continueAsNew`, the call that returns its promise without awaiting it. */
+  readonly #continuations: (Frame | undefined)[] = [];
+  /** The counts at the start of the innermost `try` block. */
+  #atTry = { awaitCount: 0, continuationCount: 0 };
+  /** It is empty outside of `finally` blocks, callbacks of `.finally`, and disposers. */
+  #finally: Finally = {};
+  /** The effects that a cancellation would skip. */
+  readonly #cleanUps: Place[] = [];
+  #hasOnCancel = false;
 
   check(code: object): void {
     this.readAll(this.follow(code, [{ is: 'context' }, new Data('recorded')]));
@@ -45,6 +69,9 @@ export class WorkflowRules extends Walker<Fact> {
       this.facts = atEnd;
       walk();
     }
+    // Code that was not read may register the handler.
+    if (this.#hasOnCancel || this.gaps.size > 0) return;
+    for (const place of this.#cleanUps) if (!this.mistakes.has(place.node)) this.refuse(place, skippedByCancellation);
   }
 
   protected isContext(value: Value): boolean {
@@ -76,6 +103,7 @@ export class WorkflowRules extends Walker<Fact> {
   protected onAwait(operand: () => Value): void {
     const stepCount = this.#stepCount;
     operand();
+    this.#awaitCount++;
     if (this.#stepCount === stepCount) return;
     this.facts = this.facts.map(fact =>
       fact.is === 'captured' && this.#isLocal(fact.slot) ? { ...fact, is: 'missed' } : fact,
@@ -91,19 +119,34 @@ export class WorkflowRules extends Walker<Fact> {
     this.#pass = outer;
   }
 
-  protected override walk(node: AnyNode): void {
-    const continuations = this.#continuations;
-    const { count, countAtTry } = continuations;
-    if (node.type === 'TryStatement') continuations.countAtTry = count;
-    super.walk(node);
-    continuations.countAtTry = countAtTry;
+  protected override evaluate(node: AnyNode | null | undefined): Value {
+    const value = super.evaluate(node);
+    if (value?.is !== 'closure' || value.node !== node) return value;
+    const parent = value.source.parentOf(value.node);
+    if (parent?.type === 'Property' && disposers.test(value.source.textOf(parent.key))) {
+      const { facts } = this;
+      this.#inFinally({ followsWait: true }, () => this.enter(value));
+      this.facts = facts;
+    }
+    return value;
   }
 
-  protected override walkFinally(block: AnyNode): void {
-    const [{ count, countAtTry }, skippedAt] = [this.#continuations, this.#skippedAt];
-    if (count > countAtTry) this.#skippedAt = this.conditionCount;
-    super.walkFinally(block);
-    [this.#continuations.count, this.#skippedAt] = [count, skippedAt];
+  protected override walk(node: AnyNode): void {
+    const outer = this.#atTry;
+    if (node.type === 'TryStatement')
+      this.#atTry = { awaitCount: this.#awaitCount, continuationCount: this.#continuations.length };
+    super.walk(node);
+    this.#atTry = outer;
+  }
+
+  protected override walkFinally(block: AnyNode, paths: readonly (readonly Fact[])[]): void {
+    const continuations = this.#continuations.slice(this.#atTry.continuationCount);
+    const own = {
+      followsWait: this.#awaitCount > this.#atTry.awaitCount,
+      isSkipped: continuations.some(frame => frame !== this.frame),
+      continuedAt: continuations.length > 0 ? this.conditionCount : undefined,
+    };
+    this.#inFinally(own, () => super.walkFinally(block, paths));
   }
 
   protected override onCall(call: Call): Value {
@@ -118,7 +161,10 @@ export class WorkflowRules extends Walker<Fact> {
           'its own code makes a random value, which differs in a replay. Use `w.random()`, `w.uuid()` or `w.run`',
         );
     }
-    const result = super.onCall(call);
+    // The check does not follow a class, whose methods may register the handler.
+    if (node.type === 'NewExpression' && call.args.some(one => this.isContext(one)))
+      this.#hasOnCancel ||= /\bonCancel\b/.test(String(this.real(callee)));
+    const result = this.#inFinally({ followsWait: call.method === 'finally' }, () => super.onCall(call));
     // `w.call(kind, id)` returns an object whose methods return steps.
     if (receiver?.is !== 'step') return result;
     if (fateOf(node, this.here(node).source) === 'tested') this.#refuseTest(node);
@@ -133,16 +179,13 @@ export class WorkflowRules extends Walker<Fact> {
     if (fate === 'tested') this.#refuseTest(node);
     if (fate === 'dropped' && waits.test(member))
       this.refuse(place, `nothing awaits \`w.${member}\`, so the code goes on at once. Add \`await\``);
-    if ((isAwaitable || messages.test(member)) && this.conditionCount === this.#skippedAt)
-      this.refuse(
-        place,
-        'a step in a `finally` block never runs after `w.continueAsNew`. Continue as new after the block',
-      );
+    if (isAwaitable || otherEffects.test(member)) this.#checkFinally(place);
     if (isAwaitable) this.#mayBeLogging = false;
     if (isAwaitable && member !== 'condition') this.#stepCount++;
     for (const value of args) this.readAll(value);
 
-    if (member === 'continueAsNew') this.#continuations.count++;
+    this.#hasOnCancel ||= member === 'onCancel';
+    if (member === 'continueAsNew') this.#continuations.push(isReturned(node, place.source) ? this.frame : undefined);
     else if (member === 'condition') this.enter(code);
     else if (member === 'run') this.#walkSkipped(code, 'the function of `w.run`');
     else if (member === 'onFailure') this.#addCompensation(code, place);
@@ -155,6 +198,25 @@ export class WorkflowRules extends Walker<Fact> {
       this.#later.push(() => this.enter(code));
     }
     return isAwaitable ? { is: 'step' } : undefined;
+  }
+
+  /** Code is skipped with each block around it. */
+  #inFinally<T>({ followsWait, isSkipped, continuedAt }: Finally, walk: () => T): T {
+    const outer = this.#finally;
+    this.#finally = {
+      followsWait: followsWait || outer.followsWait,
+      isSkipped: isSkipped || outer.isSkipped,
+      continuedAt: continuedAt ?? outer.continuedAt,
+    };
+    const result = walk();
+    this.#finally = outer;
+    return result;
+  }
+
+  #checkFinally(place: Place): void {
+    const { followsWait, isSkipped, continuedAt } = this.#finally;
+    if (isSkipped || continuedAt === this.conditionCount) this.refuse(place, skippedByContinuation);
+    else if (followsWait) this.#cleanUps.push(place);
   }
 
   #addCompensation(code: Value, place: Place): void {
@@ -212,6 +274,13 @@ function randomFunctions(): unknown[] {
     webcrypto.randomUUID,
     webcrypto.getRandomValues,
   ];
+}
+
+/** Returns true if the expression is the operand of `return`, also in the forms that a minifier makes. */
+function isReturned(node: AnyNode, source: FunctionSource): boolean {
+  const parent = source.parentOf(node)!;
+  const isPassedOn = /^(Conditional|Sequence|Logical)Expression$/.test(parent.type);
+  return isPassedOn ? isReturned(parent, source) : parent.type === 'ReturnStatement';
 }
 
 /** Returns true if the value only goes to calls such as `console.log(…)`, perhaps through a variable. */

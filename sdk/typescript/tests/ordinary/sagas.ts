@@ -44,11 +44,13 @@ scenario('a loop registers a compensation in each round', [seating], async node 
 
 const build = workflow('build', async w => {
   let machine: string | undefined;
+  const release = () => machine && w.step('release', () => request(`release ${machine}`));
+  w.onCancel(release);
   try {
     machine = await w.step('rent', () => request('vm7'));
     return await w.step('compile', () => request(`compile on ${machine}`));
   } finally {
-    if (machine) await w.step('release', () => request(`release ${machine}`));
+    await release();
   }
 });
 

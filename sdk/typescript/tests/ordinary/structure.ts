@@ -30,11 +30,13 @@ scenario('a class keeps the context', [shipping], async node => {
 
 function audited<I, R>(code: (w: WorkflowContext, input: I) => Promise<R>) {
   return async (w: WorkflowContext, input: I) => {
+    const end = () => w.step('end', () => request('end'));
     await w.step('begin', () => request('begin'));
+    w.onCancel(end);
     try {
       return await code(w, input);
     } finally {
-      await w.step('end', () => request('end'));
+      await end();
     }
   };
 }
