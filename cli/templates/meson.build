@@ -3,7 +3,7 @@
 template_names = {
   'cpp': ['main.cpp', 'meson.build', 'messages.capnp', 'service.hpp', 'test.cpp'],
   'python': ['app.py', 'pyproject.toml', 'requirements.txt', 'test_app.py'],
-  'ts': ['app.ts', 'biome.json', 'counter.test.ts', 'counter.ts', 'package.json', 'tsconfig.json'],
+  'ts': ['app.ts', 'biome.json', 'counter.test.ts', 'counter.ts', 'package.json', 'races.grit', 'tsconfig.json'],
 }
 
 # A C++ service is a node, so it gets the unit of posthornd, with its own program and directories.

@@ -45,11 +45,15 @@ template_finds_forgotten_await() {
   local folder=${install_root:?}/template biome=$PWD/sdk/typescript/node_modules/.bin/biome file output
   mkdir -p "$folder/node_modules/posthorn"
   cp -r sdk/typescript/{dist,package.json} "$folder/node_modules/posthorn"
-  for file in cli/templates/ts/*.{ts,json}.in; do cp "$file" "$folder/$(basename "$file" .in)"; done
+  for file in cli/templates/ts/*.{ts,json,grit}.in; do cp "$file" "$folder/$(basename "$file" .in)"; done
   cp cli/templates/ts/gitignore.in "$folder/.gitignore"
   (cd "$folder" && "$biome" lint --error-on-warnings) || return 1
   echo "import { workflow } from 'posthorn'; workflow('a', async w => { w.sleep('1h'); if (w.step('b', () => 1)) return; });" >"$folder/fault.ts"
-  ! output=$(cd "$folder" && "$biome" lint 2>&1) && [[ $output == *noFloatingPromises* && $output == *noMisusedPromises* ]]
+  ! output=$(cd "$folder" && "$biome" lint 2>&1) && [[ $output == *noFloatingPromises* && $output == *noMisusedPromises* ]] || return 1
+  echo "import { workflow } from 'posthorn'; workflow('a', w => Promise.race([w.sleep(1), w.sleep(2)]));" >"$folder/fault.ts"
+  (cd "$folder" && "$biome" lint --error-on-warnings) || return 1
+  sed -i 's/w.sleep(2)/&.then(() => 2)/' "$folder/fault.ts"
+  ! output=$(cd "$folder" && "$biome" lint 2>&1) && [[ $output == *'loses its race'* ]]
 }
 
 # test_sdk SCRIPT: runs a script of the package that prints TAP. A test that hangs must not use up the time of CI.
@@ -68,7 +72,7 @@ test_typescript_sdk() {
   check 'biome finds nothing in other JavaScript' other_scripts_are_clean
   check 'biome can fail' finds_planted_fault
   check 'biome finds an import cycle' finds_planted_cycle
-  check 'the linter of a new project finds a forgotten await' template_finds_forgotten_await
+  check 'the linter of a new project finds a forgotten await and an unsafe race' template_finds_forgotten_await
   check 'the SDK has our version, and portable dependencies under permissive licences' python3 tests/checks/npm_package.py
   check 'the check of the package can fail' python3 tests/checks/npm_package.py --self-test
   test_sdk test
