@@ -52,8 +52,8 @@ test('an update that is refused, invalid or too late fails with the reason', asy
   await assert.rejects(run.update({ ...add, schema: undefined }, 0.5), rejected(/^invalid update: /));
   const [taken, unread] = [run.update(add, 1), run.update(add, 2)];
   await run.signal(close);
-  await assert.rejects(taken, rejected(/before it answered/));
-  await assert.rejects(unread, rejected(/before it read/));
+  await Promise.all([taken, assert.rejects(unread, rejected(/before it read/))]);
+  assert.equal(await taken, 6);
   await assert.rejects(run.update(add, 1), rejected(/has ended/));
   assert.equal(await run.result(), 5);
 });

@@ -14,7 +14,11 @@ export class RecordedRun {
   worker!: ScriptedWorker;
   #previous: string | undefined;
 
-  constructor(input: unknown = {}) {
+  constructor(
+    input: unknown = {},
+    /** The field of each task. A node of version 0.5 has none. */
+    public rules?: number,
+  ) {
     this.history = [{ e: 'begun', at: 1000, body: input }];
   }
 
@@ -63,7 +67,7 @@ export class RecordedRun {
   }
 
   async #advance(fields: Plain): Promise<Plain> {
-    const result = (await this.worker.task({ do: 'run', ...fields }))[0]!;
+    const result = (await this.worker.task({ do: 'run', rules: this.rules, ...fields }))[0]!;
     const known = this.history.length;
     if (fields.event) this.history.push(fields.event);
     for (const entry of keptOf(result)) this.history.push(entry.kind === 'run' ? entry : { ...entry, body: undefined });

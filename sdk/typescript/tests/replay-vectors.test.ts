@@ -19,6 +19,8 @@ interface Release {
 interface Vector extends Release {
   name: string;
   format?: string;
+  languages?: string[];
+  rules?: number;
   oldNode?: boolean;
   history?: Plain[];
   tasks: Plain[];
@@ -48,6 +50,8 @@ class Interpreter {
     const [first, second] = args;
     if (verb === 'await') return this.#step(first).then(value => this.#take(value));
     if (verb === 'any') return w.any(args.map(one => this.#step(one))).then(({ key }) => outputs.push(Number(key)));
+    if (verb === 'race') return this.#race(args.map(one => this.#step(one)));
+    if (verb === 'finally') return this.#runAndSend(first, second, args[2]);
     if (verb === 'all') return Promise.all(args.map(branch => this.run(branch)));
     if (verb === 'if') return outputs.at(-1) === first ? this.run(second) : undefined;
     if (verb === 'continue') return w.continueAsNew();
@@ -59,8 +63,35 @@ class Interpreter {
     else if (verb === 'now') outputs.push(w.now());
     else if (verb === 'onFailure') w.onFailure(first, [second], () => {});
     else if (verb === 'onCancel') w.onCancel(() => this.run(first));
+    else if (verb === 'onUpdate') w.onUpdate(change, () => this.run(second).then(() => args[2]));
     else throw new Error(verb === 'throw' ? 'a bug' : `unknown operation '${verb}'`);
     return undefined;
+  }
+
+  /** The race must get the steps themselves, so their `then` is replaced to learn which one wins. */
+  async #race(steps: Step<unknown>[]): Promise<void> {
+    let winner: number | undefined;
+    for (const [index, step] of steps.entries()) {
+      const then = (onValue: (value: unknown) => unknown, onError: unknown) => {
+        const onWin = (value: unknown) => {
+          winner ??= index;
+          return onValue(value);
+        };
+        return Object.getPrototypeOf(step).then.call(step, onWin, onError);
+      };
+      Object.assign(step, { then });
+    }
+    await Promise.race(steps);
+    for (const step of steps) Reflect.deleteProperty(step, 'then');
+    this.outputs.push(winner!);
+  }
+
+  async #runAndSend(program: Operation[], to: string, value: number): Promise<void> {
+    try {
+      await this.run(program);
+    } finally {
+      this.w.send(to, 'a', value);
+    }
   }
 
   #step(step: string | Operation): Step<unknown> {
@@ -129,7 +160,7 @@ async function play(vector: Vector, alwaysReplays: boolean): Promise<void> {
     if (deploy) worker = workerOf(deploy, deploy.release ?? 2);
     const now = task.now ?? (event ?? history.findLast(entry => entry.at)).at;
     const source = alwaysReplays || deploy || !previous ? { history } : { previous };
-    const [result] = await worker.task({ do: 'run', now, event, ...source });
+    const [result] = await worker.task({ do: 'run', now, event, rules: vector.rules, ...source });
     check(result!, task, history.length + (event ? 1 : 0));
     record(history, event, result!, oldNode);
     previous = result!.grant;
@@ -140,7 +171,7 @@ const folder = new URL('../../../tests/replay/', import.meta.url);
 const vectors = readdirSync(folder)
   .filter(file => file.endsWith('.json'))
   .flatMap((file): Vector[] => JSON.parse(readFileSync(new URL(file, folder), 'utf8')))
-  .filter(({ format = 'json' }) => format === 'json');
+  .filter(({ format = 'json', languages }) => format === 'json' && (languages?.includes('typescript') ?? true));
 
 for (const vector of vectors) {
   test(vector.name, async () => {

@@ -4,6 +4,7 @@ import { resultJson } from '../json.js';
 import { lineOfCaller, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
 import { reasonSizeMax } from '../worker/task.js';
+import { BusyHandlers } from './busy-handlers.js';
 import type { Execution } from './execution.js';
 import type { Entry } from './history.js';
 import type { UpdateRequest } from './update.js';
@@ -28,22 +29,25 @@ export function requestOf(execution: Execution, name: string, { step, user }: En
 /** Answers one update after the other. Rejects if the handler has a bug. */
 export async function answerAll(
   execution: Execution,
-  next: () => Promise<UpdateRequest>,
+  name: string,
+  next: () => Promise<UpdateRequest> & Pick<Entry, 'rules'>,
   handle: (input: never, user: User | undefined) => unknown,
 ): Promise<never> {
+  execution.handlers ??= new BusyHandlers(execution);
+  const { handlers } = execution;
   for (;;) {
-    const request = await next();
-    execution.busyHandlerCount++;
+    const step = next();
+    const request = await step;
+    const handling = { update: name };
     try {
       // A synchronous handler is answered before any code that it has woken can end the run.
-      const reply = handle(request.input as never, request.user);
+      const reply = handlers.begin(handling, Boolean(step.rules), () => handle(request.input as never, request.user));
       request.reply(typeof (reply as Promise<unknown> | undefined)?.then === 'function' ? await reply : reply);
     } catch (error) {
       const failure = failureOf(error);
       if (!failure) throw error;
       request.refuse(failure.message, failure.detail);
-    } finally {
-      execution.busyHandlerCount--;
     }
+    handlers.onAnswer(handling);
   }
 }

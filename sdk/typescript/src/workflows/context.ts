@@ -83,15 +83,25 @@ export interface ChildOptions extends Deadline {
 
 /** `Args` are the arguments of the step, which its `undo` gets too. */
 export interface StepOptions<T = unknown, Args extends readonly unknown[] = []> extends AttemptOptions, Deadline {
-  /** Runs if the run fails or is cancelled, unless no attempt has started, or the only one threw `reject`. */
+  /**
+   * Runs if the step fails, times out or is withdrawn, or if the run fails or is cancelled. The code sees a failure only
+   * after it. It does not run if no attempt has started, or if the only one threw `reject`.
+   */
   undo?: (...args: [...Args, context: UndoContext<T>]) => unknown;
   /** The policy of `undo`, which does not inherit that of the step. */
   undoPolicy?: AttemptOptions;
+  /** The code finds out by itself whether a failed step had its effect. `undo` runs only if the run fails or is cancelled. */
+  reconciles?: boolean;
 }
 
 export interface CallStepOptions<Messages> extends Deadline {
-  /** Returns the message that the same actor gets if the call succeeds, and the run fails or is cancelled. */
+  /**
+   * Returns the message that the same actor gets if it has handled the call, but the code does not get the reply,
+   * or the run fails or is cancelled.
+   */
   undo?: (actor: Sender<Messages, Outgoing>) => Outgoing;
+  /** The code finds out by itself whether a failed call had its effect. `undo` runs only if the run fails or is cancelled. */
+  reconciles?: boolean;
 }
 
 type StepCaller<All, Messages> = {
@@ -205,7 +215,7 @@ export interface WorkflowContext<Progress = unknown> {
 
   /**
    * Answers all such updates from now on, one at a time, while the other code goes on. The handler may use steps.
-   * It refuses the update if it throws `reject` or a `StepError`.
+   * It refuses the update if it throws `reject` or a `StepError`. The run completes or continues only after it has answered.
    *
    * @example
    * w.onUpdate(add, item => items.push(item));
@@ -286,7 +296,7 @@ export interface WorkflowContext<Progress = unknown> {
   report(progress: Progress): void;
   /**
    * Starts again with an empty history: `return w.continueAsNew(input)`. Compensations are dropped.
-   * It takes effect at the call, so no later step runs, not even in a `finally` block.
+   * It takes effect at the call, so no later step runs, not even in a `finally` block. Only a busy handler of an update delays it.
    */
   continueAsNew(input?: unknown): Promise<never>;
 }

@@ -1,6 +1,11 @@
 import { type Entry, isEvent, type StepSpec, stepInWords } from './history.js';
 import { PassedSteps } from './passed-steps.js';
 
+/** One call of a handler of `w.onUpdate`. */
+export interface Handling {
+  readonly update: string;
+}
+
 export interface OpenStep {
   readonly spec: StepSpec;
   readonly number?: number;
@@ -8,6 +13,8 @@ export interface OpenStep {
   readonly use?: 'awaited' | 'unawaited' | undefined;
   /** The stack of its start. Only a replay that looks for the line has it. */
   readonly trace?: Error | undefined;
+  /** The handler of an update that has started it. */
+  readonly handling?: Handling | undefined;
   onEvent(event: Entry): void;
 }
 

@@ -21,6 +21,11 @@ export function isSuspect(execution: Execution): boolean {
 }
 
 export async function diagnose(execution: Execution): Promise<void> {
+  const blocker = execution.handlers?.blocker;
+  if (!execution.ending && blocker) {
+    const text = `its code has ended, but the handler of the update '${blocker}' waits for something that no step can bring`;
+    return execution.stop(withLine(`${text}. Let the handler answer before the code ends`, execution.origin));
+  }
   if (!execution.ending)
     return execution.stop(execution.conditions?.size ? describeConditions(execution) : await describeStall(execution));
   execution.races?.checkEnd();
@@ -35,8 +40,8 @@ export async function diagnose(execution: Execution): Promise<void> {
 
 /** No hook shows which async function awaits a step. So any function that may be left behind excuses all such steps. */
 function oversightOf(execution: Execution, mayHaveLosers: boolean): Oversight | undefined {
-  const { unawaited, busyHandlerCount, open } = execution;
-  const isExcused = mayHaveLosers || busyHandlerCount > 0 || execution.isAfterEnd;
+  const { unawaited, handlers, open } = execution;
+  const isExcused = mayHaveLosers || handlers?.count || handlers?.hasHeldEnd || execution.isAfterEnd;
   return unawaited.unread() ?? (isExcused ? undefined : unawaited.abandoned(open.values()));
 }
 

@@ -15,6 +15,7 @@ import {
 import { checkSize } from '../wire/items.js';
 import type { Task, TaskHost } from '../worker/task.js';
 import type { Attributes } from './attributes.js';
+import type { BusyHandlers } from './busy-handlers.js';
 import { type Cause, ChangedSteps, describeChange } from './changed-steps.js';
 import { withRealTime } from './clock.js';
 import { Cursor, type OpenStep } from './cursor.js';
@@ -31,8 +32,8 @@ import {
   type StepSpec,
   stepInWords,
 } from './history.js';
-import type { Race } from './race-watch.js';
-import { isStep, Races } from './races.js';
+import { isStep, type Race } from './race-watch.js';
+import { Races } from './races.js';
 import { RunHooks } from './run-hooks.js';
 import type { Skip } from './skipped-signals.js';
 import type { StepFunction } from './step-function.js';
@@ -82,8 +83,8 @@ export class Execution implements Recipient {
   readonly functions = new Map<number, StepFunction>();
   /** The number of those functions that are running. */
   attemptCount = 0;
-  /** The number of handlers of `w.onUpdate` that have not answered. */
-  busyHandlerCount = 0;
+  /** It is made for the first `w.onUpdate`. */
+  handlers: BusyHandlers | undefined;
   /** The first use of `w` outside of a delivery. */
   misuse: Error | undefined;
   /** Lines for the worker's log. */
@@ -107,6 +108,8 @@ export class Execution implements Recipient {
   changedSteps: ChangedSteps | undefined;
   /** The `now` of the last task. */
   taskTime = 0;
+  /** The `rules` of new signals and updates. There are none unless the last `run` task has offered them. */
+  rules: 1 | undefined;
   /** Whether each step keeps the stack of its start. */
   tracesSteps = false;
   /** The deploy check sets it, to learn where a run goes on but may replay differently. */
@@ -371,6 +374,7 @@ export class Execution implements Recipient {
   cleanUp(code: () => Promise<void>): void {
     this.isCleaningUp = true;
     this.unawaited = new Unawaited();
+    this.handlers?.abandon();
     this.conditions = this.handledSignals = this.races = undefined;
     this.hasNewHandler = this.#isCatchingUp = false;
     for (const step of this.open.keys()) this.#close(step);
@@ -396,6 +400,20 @@ export class Execution implements Recipient {
     } finally {
       this.#stepless = outer;
     }
+  }
+
+  /** Calls `end` now, or when the handlers of updates have answered. Returns true in the second case. */
+  endAfterHandlers(verdict: 'done' | 'continued', end: () => void): boolean {
+    const endLater = () => {
+      try {
+        if (!this.ending) end();
+      } catch (error) {
+        this.onException(error);
+      }
+    };
+    if (this.handlers && currentScope() === this && this.handlers.hold(verdict, endLater)) return true;
+    end();
+    return false;
   }
 
   /** The first ending counts. Afterwards, the code's steps are ignored and never end. */
@@ -542,9 +560,11 @@ export class Execution implements Recipient {
     try {
       const result = await code();
       if (isCleanUp !== this.isCleaningUp || this.ending) return;
-      this.hasCodeEnded = currentScope() === this;
-      const body = resultJson(result, 'the result');
-      this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') }, result);
+      this.endAfterHandlers('done', () => {
+        this.hasCodeEnded = currentScope() === this;
+        const body = resultJson(result, 'the result');
+        this.#onCodeEnd({ verdict: 'done', body: body && checkSize(body, this.host.bodyMax, 'the result') }, result);
+      });
     } catch (error) {
       if (isCleanUp === this.isCleaningUp) this.onException(error);
     }
@@ -634,6 +654,7 @@ export class Execution implements Recipient {
     if (spec.args !== undefined) entry.args = undefined;
     if (isPassive(spec)) {
       if (spec.within !== undefined) entry.due ??= this.present + spec.within;
+      if (this.rules && isForMessage(spec)) entry.rules = this.rules;
       return entry;
     }
     const digest = digestOf(spec);

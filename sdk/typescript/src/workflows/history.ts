@@ -19,6 +19,8 @@ export interface StepSpec {
   reuse?: string;
   delay?: number;
   detached?: true;
+  /** The node does not undo the step before the code sees its failure. */
+  reconciles?: true;
   answers?: number;
   reason?: string;
 }
@@ -34,6 +36,8 @@ export interface Entry extends Partial<StepSpec> {
   /** The hash of the release that has made the digest. Entries of version 0.5.0 lack it. */
   release?: number;
   revision?: number;
+  /** With 1, a race withdraws this signal or update, and the run waits for its handler. Version 0.5 did neither. */
+  rules?: number;
   /** How the code has read the body, in JSON. */
   note?: string;
   end?: string;

@@ -1,9 +1,10 @@
-// A wait that has lost a `Promise.race` or a `Promise.any` stays open, and takes the next signal or update.
+// Finds the losers of `Promise.race` and `Promise.any` that hold a signal or an update which no code reads.
+// A race withdraws the waits that it was given, but not one that has ended, or that a function awaits.
 
 import { lineOfCaller, withLine } from '../source-lines.js';
 import type { OpenStep } from './cursor.js';
-import { isForMessage, type StepSpec, stepInWords } from './history.js';
-import type { Race } from './race-watch.js';
+import { isForMessage, stepInWords } from './history.js';
+import { isStep, type Race, type RacedStep } from './race-watch.js';
 import { readersOf } from './readers.js';
 import type { Skip } from './skipped-signals.js';
 import type { Unawaited } from './unawaited.js';
@@ -16,21 +17,6 @@ interface Run {
   readonly unawaited: Unawaited;
   readonly skips: Skip[];
   refuse(text: string, line: string | undefined): void;
-}
-
-/** A step as a race sees it. */
-export interface RacedStep {
-  readonly number: number;
-  readonly spec: StepSpec;
-  readonly hasMessage: boolean;
-  /** The number of its readers, including races and `w.any`. */
-  readonly readerCount: number;
-  isRaced: boolean;
-}
-
-/** This module cannot import the class, which imports the execution. */
-export function isStep(value: unknown): value is RacedStep {
-  return (value as { [Symbol.toStringTag]?: string } | undefined)?.[Symbol.toStringTag] === 'Step';
 }
 
 /** A step or a promise that the code has passed to a race. */
@@ -142,6 +128,6 @@ function isUnread({ given, races, raceCount, hasWon }: Entrant): boolean {
 function describe({ taken, races }: Entrant): [text: string, line: string | undefined] {
   const text =
     `a wait has lost a race and has taken ${stepInWords(taken!.spec)}, and no code has read its result. ` +
-    'Use `w.any`, or keep the loser and await it again';
+    'Race the wait itself, or keep the loser and await it again';
   return [text, lineOfCaller(races[0]!.trace)];
 }

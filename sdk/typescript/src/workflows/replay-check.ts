@@ -46,6 +46,7 @@ export async function checkByReplay(original: Execution, first: number): Promise
   replay.progress = replay.attributes = undefined;
   replay.logLines.length = replay.skips.length = 0;
   replay.unsentNotes = original.unsentNotes;
+  replay.rules = original.rules;
   return replay;
 }
 

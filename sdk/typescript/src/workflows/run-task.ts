@@ -76,6 +76,7 @@ async function check(execution: Execution, known: number, checkReplay: boolean):
 function prepare(execution: Execution, { item }: Task, event?: Entry): Execution {
   execution.nextEvent = event;
   execution.taskTime = item.now;
+  execution.rules = item.rules ? 1 : undefined;
   execution.traceparent = item.traceparent as string | undefined;
   execution.isLive = !item.probe && !item.event;
   return execution;
@@ -102,6 +103,7 @@ function report(task: Task, execution: Execution, known: number, stepEnd?: Entry
 function resultOf(execution: Execution, known: number, since?: number, stepEnd?: Entry): ResultFields {
   const { runEnding: ending, history, matched } = execution;
   const bodies = new Bodies(execution.host.bodyMax);
+  const isComplete = ending?.verdict === 'done' || ending?.verdict === 'continued';
   return {
     verdict: ending?.verdict ?? 'waiting',
     reason: ending?.reason,
@@ -113,7 +115,7 @@ function resultOf(execution: Execution, known: number, since?: number, stepEnd?:
     notes: ending?.verdict === 'stopped' && history.length <= known ? undefined : takeNotes(execution, bodies),
     since,
     body: bodies.add(ending?.body, 'the result'),
-    unread: ending?.verdict === 'continued' ? execution.unawaited.unreadSignals?.map(step => ({ step })) : undefined,
+    unread: isComplete ? execution.unawaited.unreadSignals?.map(step => ({ step })) : undefined,
     progress: bodies.add(execution.progress, 'the progress'),
     attributes: execution.attributes,
     matched: matched < known ? matched : undefined,

@@ -11,6 +11,13 @@ export function deadlineOf({ within, ...others }: Deadline = {}): number | undef
   return timeLimit(within);
 }
 
+export function checkReconciles(reconciles: unknown, undo: unknown): true | undefined {
+  if (reconciles === undefined || reconciles === false) return undefined;
+  if (reconciles !== true) throw new TypeError(`'reconciles' is '${reconciles}': use true or false`);
+  if (!undo) throw new TypeError("a step without an 'undo' has no option 'reconciles'");
+  return true;
+}
+
 /** Returns `undefined` if no option is set. */
 export function policyOf(step: string, options: AttemptOptions = {}): object | undefined {
   const { attempts, retryMin, retryMax, timeout, heartbeatTimeout, limit, limitKey, ...others } = options;

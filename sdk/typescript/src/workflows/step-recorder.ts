@@ -8,6 +8,7 @@ import { resultJson, toJson } from '../json.js';
 import { fromJson } from '../json-text.js';
 import { type Kind, type Outgoing, outgoing, type PublishOptions, publication, sender } from '../kind.js';
 import type { Output } from '../output.js';
+import { Pending } from '../pending.js';
 import { currentScope } from '../scope.js';
 import { lineOfCaller, type UserFunction, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
@@ -32,7 +33,7 @@ import { checkNextInput } from './notes.js';
 import type { Signal } from './signal.js';
 import { handleAll } from './signal-handler.js';
 import { takeArguments } from './step-function.js';
-import { deadlineOf, policyOf } from './step-options.js';
+import { checkReconciles, deadlineOf, policyOf } from './step-options.js';
 import type { Update } from './update.js';
 import { Wait } from './wait.js';
 
@@ -76,9 +77,10 @@ export class StepRecorder implements WorkflowContext {
 
   step<T>(name: string, ...rest: unknown[]): Wait<T> {
     const args = takeArguments(name, rest);
-    const [run, { within, undo, undoPolicy, ...policy } = {}] = rest as [UserFunction, StepOptions<never>?];
+    const [run, { within, undo, undoPolicy, reconciles, ...policy } = {}] = rest as [UserFunction, StepOptions<never>?];
     const spec = functionSpec('function', name, run, args, policy);
     spec.within = timeLimit(within);
+    spec.reconciles = checkReconciles(reconciles, undo);
     const undoSpec = undo && functionSpec('on_failure', name, undo, args, undoPolicy);
     const step = new Wait<T>(this.#execution, spec);
     if (step.number !== 0) this.#execution.functions.set(step.number, { code: run, args });
@@ -89,9 +91,11 @@ export class StepRecorder implements WorkflowContext {
   call<S>(target: Kind | string, idOrType: string | Update, message?: unknown, options?: Deadline): S {
     if (typeof target === 'string') return this.#request('ask', outgoing(target, idOrType, message), options) as S;
     const to = addressOf(target, idOrType as string);
-    return stub((type, body, { undo, ...deadline }: CallStepOptions<unknown> = {}) => {
+    return stub((type, body, { undo, reconciles, ...deadline }: CallStepOptions<unknown> = {}) => {
       const compensation = undo && undoMessage(to, undo);
-      const step = this.#request('ask', outgoing(to, type, body), deadline);
+      const step = this.#request('ask', outgoing(to, type, body), deadline, {
+        reconciles: checkReconciles(reconciles, undo),
+      });
       if (compensation) this.#execution.start({ ...messageSpec('on_failure', compensation), undoes: step.number });
       return step;
     });
@@ -129,7 +133,7 @@ export class StepRecorder implements WorkflowContext {
 
   onUpdate(update: Update, handler: (input: never, user: User | undefined) => unknown): void {
     checkFunction(handler, '`w.onUpdate`');
-    answerAll(this.#execution, () => this.update(update), handler).catch(error =>
+    answerAll(this.#execution, update.name, () => this.update(update), handler).catch(error =>
       this.#execution.stopAtException(error),
     );
   }
@@ -241,11 +245,12 @@ export class StepRecorder implements WorkflowContext {
   continueAsNew(input?: unknown): Promise<never> {
     const execution = this.#execution;
     if (execution.isCleaningUp) execution.stop(withLine('its clean-up code uses `w.continueAsNew`', lineOfCaller()));
-    if (execution.mayRecord()) {
+    const end = () => {
       const { body } = outgoing(this.self, 'start', input);
       checkNextInput(execution, execution.program.schema, body);
       execution.finish({ verdict: 'continued', body });
-    }
+    };
+    if (execution.mayRecord() && execution.endAfterHandlers('continued', end)) return new Pending<never>().promise;
     // The run is over, so this step is not recorded, and never ends.
     return new Wait(execution, { kind: 'sleep' });
   }

@@ -3,19 +3,20 @@ import { handled, StepError } from '../errors.js';
 import { fromJson } from '../json-text.js';
 import { Pending } from '../pending.js';
 import type { Schema } from '../schema.js';
+import { currentScope } from '../scope.js';
 import { lineOfCaller, lineOfFunction, withDeepStack, withLine } from '../source-lines.js';
 import { type User, userOf } from '../user.js';
 import { requestOf } from './answers.js';
-import type { OpenStep } from './cursor.js';
+import type { Handling, OpenStep } from './cursor.js';
 import type { Execution } from './execution.js';
 import { type Entry, isForMessage, isPassive, type StepSpec, stepInWords } from './history.js';
 import { EntryReader } from './notes.js';
-import type { RacedStep } from './races.js';
+import type { Race, RacedStep } from './race-watch.js';
 import { hasReader } from './readers.js';
 import type { Step } from './step.js';
 import type { Awaitable } from './unawaited.js';
 
-type Race = (winner: Wait<unknown>) => void;
+type Decide = (winner: Wait<unknown>) => void;
 
 /** A step that waits for its outcome. It is not a native promise, because awaiting a withdrawn step starts it again. */
 export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
@@ -24,6 +25,9 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
   isRead = false;
   hasMessage = false;
   isRaced = false;
+  /** The `rules` of its last start. */
+  rules: number | undefined;
+  readonly handling: Handling | undefined;
   readonly trace: Error | undefined;
   readonly #execution: Execution;
   readonly #outcome = new Pending<T>();
@@ -43,7 +47,9 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
   #caught: Promise<unknown> | undefined;
   #user: string | undefined;
   /** The open calls of `any` that contain this step. */
-  #races: Race[] = [];
+  #anys: Decide[] = [];
+  /** The undecided calls of `Promise.race` and `Promise.any` that may withdraw it. */
+  #races: Set<Race> | undefined;
 
   constructor(
     execution: Execution,
@@ -53,6 +59,7 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
     private readonly isOfHandler = false,
   ) {
     this.#execution = execution;
+    this.handling = execution.handlers?.current;
     this.#start();
     if (execution.tracesSteps) this.trace = withDeepStack(() => new Error());
   }
@@ -68,7 +75,7 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
       step.#endIfOverdue();
       if (step.#endedAt && (!ended || (isInOrder && step.#hasEndedBefore(ended)))) ended = step;
     }
-    const decide: Race = first => {
+    const decide: Decide = first => {
       for (const step of steps) step.#leave(decide);
       const [key, winner] = entries.find(([, step]) => step === first) ?? entries[steps.indexOf(ended!)]!;
       winner.#readValue();
@@ -80,13 +87,11 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
     }
     for (const step of steps) {
       if (!ended || isPassive(step.spec)) step.#resume();
-      step.#races.push(decide);
+      step.#anys.push(decide);
     }
     if (!ended) return promise;
-    // Only the node knows whether an earlier message waits. It compares that with a sleep that stands for the step.
-    const standIn = new Wait(execution, { kind: 'sleep', within: 1, due: ended.#endedAt!.time });
-    standIn.#read();
-    standIn.#races.push(decide);
+    const standIn = ended.#startStandIn();
+    standIn.#anys.push(decide);
     steps.push(standIn);
     return promise;
   }
@@ -98,7 +103,7 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
   }
 
   get readerCount(): number {
-    return this.#readCount + this.#races.length;
+    return this.#readCount + this.#anys.length;
   }
 
   get user(): User | undefined {
@@ -136,6 +141,19 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
 
   finally(onEnd?: (() => void) | null): Promise<T> {
     return this.then().finally(onEnd);
+  }
+
+  enterRace(race: Race): unknown {
+    race.steps.push(this);
+    // biome-ignore lint/suspicious/noThenProperty: the race calls it in the job in which it would call that of the step.
+    return { then: (onValue: () => void, onError: () => void) => this.#joinRace(race, onValue, onError) };
+  }
+
+  leaveRace(race: Race): void {
+    const execution = this.#execution;
+    // A promise that other code shares may decide the race outside of this run's deliveries.
+    if (this.#races?.delete(race) && currentScope() === execution && execution.open.has(this.number))
+      this.#withdrawIfUnused();
   }
 
   /** Does nothing if the step has ended. */
@@ -200,7 +218,7 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
         this.#user = event.user;
         this.hasMessage = true;
         if (!this.isOfHandler) execution.races?.onMessage(this);
-        if (kind === 'signal' && !this.#isAwaited) execution.unawaited.onSignal(this);
+        if (kind === 'signal' && !this.#isAwaited && !this.#races?.size) execution.unawaited.onSignal(this);
         this.#succeed(kind === 'update' ? requestOf(execution, name, event, reading.value) : reading.value);
       }
     } catch (error) {
@@ -221,8 +239,10 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
     const execution = this.#execution;
     if (this.spec.kind === 'signal' && !this.isOfHandler && execution.handledSignals?.has(this.spec.name!))
       this.#stopAtAwait('already has a handler: remove that first, or use `w.condition`');
-    const entry = execution.start(this.#nextSpec());
+    const isExcluded = execution.handlers?.excludes(this.spec, this.handling);
+    const entry = isExcluded ? undefined : execution.start(this.#nextSpec());
     this.number = entry?.step ?? 0;
+    this.rules = entry?.rules;
     this.#state = 'open';
     if (!entry) return;
     // The recorded limit counts, since the code's may have changed after the node set its timer.
@@ -257,9 +277,40 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
     return mayBeEarlier && (this.#state === 'withdrawn' || (this.#state === 'open' && hasStartedLater));
   }
 
-  #leave(race: Race): void {
-    this.#races = this.#races.filter(other => other !== race);
-    if (!this.#isAwaited && this.#races.length === 0) this.withdraw();
+  /** Only the node knows whether an earlier message waits. It compares that with a sleep that stands for this ended step. */
+  #startStandIn(): Wait<unknown> {
+    const standIn = new Wait(this.#execution, { kind: 'sleep', within: 1, due: this.#endedAt!.time });
+    standIn.#read();
+    return standIn;
+  }
+
+  #joinRace(race: Race, onValue: () => void, onError: () => void): void {
+    // A wait that is new or was withdrawn may have missed a message that came before this step ended.
+    const mayHaveMissed = (other: Wait<unknown>) => other.rules && other.#mayCountBefore(this as Wait<unknown>);
+    if (this.#state === 'ended' && !this.hasMessage && (race.steps as Wait<unknown>[]).some(mayHaveMissed)) {
+      this.#read();
+      const standIn = this.#startStandIn();
+      standIn.#races = new Set([race]);
+      race.steps.push(standIn);
+      void standIn.#outcome.promise.then(() => this.then(onValue, onError));
+      return;
+    }
+    const wasAwaited = this.#isAwaited;
+    void this.then(onValue, onError);
+    if (!this.rules || this.#state !== 'open') return;
+    this.#isAwaited = wasAwaited;
+    this.#races ??= new Set();
+    this.#races.add(race);
+    if (race.isOver) this.leaveRace(race);
+  }
+
+  #leave(decide: Decide): void {
+    this.#anys = this.#anys.filter(other => other !== decide);
+    this.#withdrawIfUnused();
+  }
+
+  #withdrawIfUnused(): void {
+    if (!this.#isAwaited && this.#anys.length === 0 && !this.#races?.size) this.withdraw();
   }
 
   // Without `since`, the node does not order the events, and a sleep that is overdue must win against waiting signals.
@@ -305,6 +356,6 @@ export class Wait<T> implements Step<T>, OpenStep, Awaitable, RacedStep {
     const { now, matched, stepCount } = this.#execution;
     this.#state = 'ended';
     this.#endedAt = { time: Math.min(now, this.#due ?? now), index: matched, stepCount };
-    for (const decide of this.#races) decide(this as Wait<unknown>);
+    for (const decide of this.#anys) decide(this as Wait<unknown>);
   }
 }
