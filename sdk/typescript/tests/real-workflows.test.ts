@@ -76,7 +76,7 @@ describe('workflows on a real node', { timeout: 120_000 }, () => {
       queries: { moves: state => state.moves },
     });
     const flow = workflow('booking', w =>
-      w.call(seat, 'a').move({ by: 1 }, { within: 10, undo: s => s.move({ by: -1 }) }),
+      w.call(seat, 'a').move({ by: 1 }, { within: 10, undo: s => s.move({ by: -1 }), reconciles: true }),
     );
     const app = await node.serve(t, [flow, seat]);
     const run = await app.start(flow, '1');

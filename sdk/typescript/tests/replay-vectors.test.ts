@@ -63,7 +63,7 @@ class Interpreter {
     else if (verb === 'now') outputs.push(w.now());
     else if (verb === 'onFailure') w.onFailure(first, [second], () => {});
     else if (verb === 'onCancel') w.onCancel(() => this.run(first));
-    else if (verb === 'onUpdate') w.onUpdate(change, () => this.run(second).then(() => args[2]));
+    else if (verb === 'onUpdate') w.onUpdate(change, () => new Interpreter(w).run(second).then(() => args[2]));
     else throw new Error(verb === 'throw' ? 'a bug' : `unknown operation '${verb}'`);
     return undefined;
   }

@@ -86,7 +86,7 @@ test('a run is not retried or reset while a call with an undo may still succeed'
     },
   });
   const pay = workflow('pay', async w => {
-    await w.call(account, 'a').debit(undefined, { within: '1s', undo: to => to.refund() });
+    await w.call(account, 'a').debit(undefined, { within: '1s', undo: to => to.refund(), reconciles: true });
   });
   const node = await testNode([account, pay], { log() {}, waitMax: '1h', timeout: '1h' });
   t.after(() => node.close());

@@ -25,11 +25,14 @@ const user = actor('user', {
 const leaf = workflow('leaf', async (w, input) => (input.ends ? input : w.sleep('1h')));
 const branch = workflow('branch', async (w, input) => w.child(leaf, input));
 const tree = workflow('tree', async (w, input) => {
+  const tell = () => input.ends || w.send(user, 'witness').set({ text: 'the code ran' });
   try {
     await Promise.all([w.child(branch, 'of-' + w.id, input), w.child(leaf, { ...input, ends: true })]);
-  } finally {
-    if (!input.ends) w.send(user, 'witness').set({ text: 'the code ran' });
+  } catch (error) {
+    tell();
+    throw error;
   }
+  tell();
 });
 const guest = workflow('guest', async (w, input) => w.child(leaf, 'shared', input));
 const chain = workflow('chain', async (w, input) =>

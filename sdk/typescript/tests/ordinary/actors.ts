@@ -142,11 +142,13 @@ const lock = actor('lock', {
 
 const exclusive = workflow('exclusive', async w => {
   const how = await w.call(lock, 'db').acquire();
+  const release = () => w.send(lock, 'db').release();
+  w.onCancel(release);
   try {
     await w.sleep('1m');
     return how;
   } finally {
-    w.send(lock, 'db').release();
+    release();
   }
 });
 
