@@ -42,7 +42,7 @@ public:
   }
   // This text field of the input gets the scheduled time, such as "2030-03-31T09:00:00+02:00".
   schedule& time_field(std::string_view name) { return with_text("time_field", name); }
-  // The default is `skip` for a workflow, and `allow` for a message.
+  // The default is `queue`.
   schedule& overlap(overlap_policy policy);
   // A time counts as missed if it has not fired within `grace`. The default is `latest`.
   schedule& missed(missed_policy policy, time_span grace = std::chrono::minutes{1});
@@ -107,7 +107,7 @@ public:
   [[nodiscard]] result<schedule_status> pause(std::string_view name) const;
   // Ends a pause.
   [[nodiscard]] result<schedule_status> resume(std::string_view name) const;
-  // Fires at once, whatever the policies say. For 24 hours, the same key returns the first firing.
+  // Fires at once, whatever the policies say. For 7 days, the same key returns the first firing.
   [[nodiscard]] result<schedule_firing> run_now(std::string_view name, std::string_view key = {}) const;
   // Deletes a schedule. Its runs go on.
   [[nodiscard]] result<void> remove(std::string_view name) const;

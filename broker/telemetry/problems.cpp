@@ -162,7 +162,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::release_fallback:
       return "deploy a working release, or choose one with `posthorn services use`";
     case problem_kind::schedule_failing:
-      return "start the program of its target, or correct, pause or delete it with `posthorn schedules`";
+      return "start the program of its target, end the run that it waits for, or correct, pause or delete it "
+             "with `posthorn schedules`";
     case problem_kind::unread_signal:
       return "correct the sender, or deploy code that reads the message, and send it again";
     case problem_kind::stalled_run: return "move that wait into a step, and deploy the code";

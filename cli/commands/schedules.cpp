@@ -169,8 +169,7 @@ void add_schedule_definition(CLI::App& verb, schedule_options& o) {
   verb.add_option("--input", o.input, "The input or message; default: {}")->option_text("JSON");
   verb.add_option("--time-field", o.texts["time_field"], "This field of the input gets the time")
       ->option_text("NAME");
-  verb.add_option("--overlap", o.texts["overlap"],
-                  "skip, allow, queue or cancel; default: skip\nfor a workflow, allow for a message")
+  verb.add_option("--overlap", o.texts["overlap"], "skip, allow, queue or cancel; default: queue")
       ->option_text("POLICY");
   verb.add_option("--missed", o.texts["missed"], "latest (default), all or skip")->option_text("POLICY");
   verb.add_option("--grace", o.grace, "A later time is missed; default: 1min")

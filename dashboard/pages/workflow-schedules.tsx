@@ -62,8 +62,8 @@ interface Schedule {
 }
 
 const overlaps: Record<string, string> = {
-  skip: 'skip this time',
   queue: 'wait for its end',
+  skip: 'skip this time',
   cancel: 'cancel it',
   allow: 'run both',
 };

@@ -1,5 +1,6 @@
 #include "posthorn/schedules.hpp"
 #include "bank.capnp.h"
+#include "broker/broker.hpp"
 #include "posthorn/test_cluster.hpp"
 #include "posthorn/workflow_kind.hpp"
 
@@ -45,6 +46,23 @@ TEST_CASE("a schedule starts a C++ workflow, and catches up after a crash", "[sc
   CHECK(all.remove("rent").has_value());
   node.advance(48h);
   CHECK(node.state<bank::Account>("account/anna")->getBalance() == 4);
+}
+
+TEST_CASE("a time waits for an open run, and is a problem after a whole period", "[schedules]") {
+  posthorn::test_node node;
+  node.add(account(), posthorn::workflow_kind<bank::Deposit, bank::Account>("pay", pay));
+  const posthorn::schedules all{node};
+  REQUIRE(all.set("rent", schedule{"*/25 * * * *"}.start<bank::Deposit>("pay")).has_value());
+  // The run lasts from 00:25 to 01:25. The time 00:50 waits, and its period ends at 01:00.
+  node.advance(59min);
+  CHECK(all.get("rent").value().problem.empty());
+  node.advance(2min);
+  CHECK(all.get("rent").value().problem ==
+        "a time has waited for a whole period, because pay/rent-20300101T002500Z has not finished");
+  CHECK(node.broker().problems().size() == 1);
+  node.advance(25min);
+  CHECK(all.get("rent").value().fired == 2);
+  CHECK(node.broker().problems().empty());
 }
 
 TEST_CASE("a schedule goes on after a clock was ahead, and repeats no time", "[schedules]") {
@@ -99,6 +117,7 @@ TEST_CASE("a schedule fires once for each time through a storm", "[schedules]") 
   const posthorn::schedules all{c};
   const auto each_second = schedule{"* * * * * *"}
                                .send<bank::Deposit>("account/anna", one_cent)
+                               .overlap(posthorn::overlap_policy::allow)
                                .missed(posthorn::missed_policy::all);
   const auto begun = all.set("interest", each_second).value();
   c.storm(40s);

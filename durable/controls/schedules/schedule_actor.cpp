@@ -114,6 +114,8 @@ public:
       wake_at = now_ + std::clamp(now_ - state_.failing_since, retry_delay_min, retry_delay_max);
     }
     if (!state_.refusal.empty() && state_.failing_since == 0) state_.failing_since = now_;
+    state_.review_wait(now_);
+    if (wake_at && state_.overdue_at > now_) wake_at = std::min(*wake_at, state_.overdue_at);
     wake_at ? turn_.remind_at_raw(tick_type, *wake_at, control::json_message(tick_type, "{}"), {})
             : turn_.cancel_reminder(tick_type);
     control::set_json_state(turn_, state_.as_json());
@@ -137,7 +139,10 @@ private:
         continue;
       }
       if (verdict != time_verdict::miss) on_overlap();
-      if (verdict == time_verdict::wait) return now_ + rejoin_interval;
+      if (verdict == time_verdict::wait) {
+        state_.begin_wait(times, *time, now_);
+        return now_ + rejoin_interval;
+      }
       state_.pass(verdict, *time, now_);
       count(verdict == time_verdict::miss ? "missed" : "skipped");
     }

@@ -278,7 +278,7 @@ void find_failing_schedules(const node_context& node, std::vector<problem>& out)
     out.push_back({problem_kind::schedule_failing, path,
                    "the schedule " + in_quotes(path.substr(path.rfind('/') + 1)) +
                        " cannot fire: " + one_line(state.problem()),
-                   state.failing_since});
+                   state.failing_since != 0 ? state.failing_since : state.overdue_at});
   }
 }
 

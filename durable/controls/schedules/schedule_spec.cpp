@@ -55,8 +55,7 @@ schedule_spec schedule_spec::of(const boost::json::object& given) {
                     read.text_or("to"), read.text_or("type")};
   out.input = given.contains("input") ? given.at("input") : boost::json::object{};
   out.time_field = read.text_or("time_field");
-  out.overlap = policy_in<overlap_policy>(read, "overlap", overlap_policy_names,
-                                          out.workflow.empty() ? "allow" : "skip");
+  out.overlap = policy_in<overlap_policy>(read, "overlap", overlap_policy_names, "queue");
   out.missed = policy_in<missed_policy>(read, "missed", missed_policy_names, "latest");
   out.grace = read.number("grace", grace_min.count(), grace_max.count()).value_or(usual_grace.count());
   out.is_paused = read.flag("paused").value_or(false);
@@ -100,6 +99,17 @@ boost::json::object checked_schedule(std::string_view name, const boost::json::o
                                      const boost::json::object* present) {
   constexpr std::size_t cron_size_max = 1000;
   auto spec = schedule_spec::of(given);
+  const auto keeps = [&given, present](std::string_view field) {
+    const auto* const value = given.if_contains(field);
+    return present != nullptr && (value == nullptr || value->is_null());
+  };
+  // Programs set their schedules at each start, and this policy was the default up to version 0.5.0.
+  const auto former_default = spec.workflow.empty() ? overlap_policy::allow : overlap_policy::skip;
+  if (keeps("overlap")) {
+    const auto stored = schedule_spec::of(*present);
+    if (stored.overlap == former_default && stored.workflow.empty() == spec.workflow.empty())
+      spec.overlap = former_default;
+  }
   check_target(spec, name);
   if (spec.cron.size() > cron_size_max)
     control::throw_invalid("the field 'cron' may have " + std::to_string(cron_size_max) + " bytes");
@@ -107,9 +117,7 @@ boost::json::object checked_schedule(std::string_view name, const boost::json::o
     control::throw_invalid(in_quotes(spec.cron) + " specifies a date that never occurs");
   if (!spec.time_field.empty() && !spec.input.is_object())
     control::throw_invalid("with 'time_field', the input must be an object");
-  if (const auto* const paused = given.if_contains("paused");
-      present != nullptr && (paused == nullptr || paused->is_null()))
-    spec.is_paused = present->at("paused") == true;
+  if (keeps("paused")) spec.is_paused = present->at("paused") == true;
   return spec.as_json();
 }
 

@@ -30,7 +30,8 @@ struct schedule_spec {
   [[nodiscard]] boost::json::value input_at(std::int64_t time) const;
 };
 
-// Returns the definition with its defaults. Unless `given` says otherwise, a schedule that is `present` stays paused.
+// Returns the definition with its defaults. Unless `given` says otherwise, a schedule that is `present` stays paused,
+// and keeps the overlap policy `skip` for a workflow or `allow` for a message.
 [[nodiscard]] boost::json::object checked_schedule(std::string_view name, const boost::json::object& given,
                                                    const boost::json::object* present);
 

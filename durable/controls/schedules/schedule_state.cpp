@@ -17,7 +17,8 @@ constexpr std::pair<std::string_view, std::int64_t schedule_state::*> stored_num
     {"fired", &schedule_state::fired},
     {"skipped", &schedule_state::skipped},
     {"missed", &schedule_state::missed},
-    {"failing_since", &schedule_state::failing_since}};
+    {"failing_since", &schedule_state::failing_since},
+    {"overdue_at", &schedule_state::overdue_at}};
 
 void add_recent(boost::json::array& recent, boost::json::object entry) {
   recent.insert(recent.begin(), std::move(entry));
@@ -69,12 +70,14 @@ schedule_state schedule_state::of(const boost::json::value& stored) {
   out.recent = items_at(stored, "recent");
   out.obstacle = text_at(stored, "obstacle");
   out.refusal = text_at(stored, "refusal");
+  out.holdup = text_at(stored, "holdup");
   return out;
 }
 
 boost::json::object schedule_state::as_json() const {
   boost::json::object out{{"definition", spec.as_json()}, {"obstacle", obstacle}, {"refusal", refusal}};
   for (const auto& [name, field] : stored_numbers) out[name] = this->*field;
+  out["holdup"] = holdup;
   out["recent"] = recent;
   auto& ranges = out["used"].emplace_array();
   for (const auto& [first, last] : used)
@@ -97,7 +100,7 @@ void schedule_state::redefine(schedule_spec next, std::int64_t now) {
     miss_due_times(*this, now);
     if (through < now || through > now + skew_max) through = now;
     std::erase_if(used, [now](const auto& one) { return one.second > now + skew_max; });
-    backlog_until = 0;
+    backlog_until = overdue_at = 0;
   }
   spec = std::move(next);
   obstacle.clear();
@@ -111,7 +114,7 @@ void schedule_state::rewind(std::int64_t now) {
   if (through - now < date_correction_min) return;
   rewound_from = std::max(rewound_from, through);
   through = now;
-  backlog_until = 0;
+  backlog_until = overdue_at = 0;
 }
 
 std::optional<std::int64_t> schedule_state::next_time(const zoned_cron& times, std::int64_t after,
@@ -161,6 +164,7 @@ void schedule_state::begin(open_firing firing, std::int64_t time, std::int64_t n
   auto& last = is_manual ? last_manual : through;
   expects(time > last, "a time fires once");
   if (!is_manual) mark_used(*this, time);
+  if (!is_manual) overdue_at = 0;
   last = time;
   if (!is_manual && time > backlog_until) backlog_until = now;
   ++fired;
@@ -181,6 +185,19 @@ void schedule_state::end(const std::string& id, const std::optional<std::string>
     entry.as_object()["outcome"] = failure ? "failed" : "completed";
     if (failure) entry.as_object()["reason"] = *failure;
   }
+}
+
+void schedule_state::begin_wait(const zoned_cron& times, std::int64_t time, std::int64_t now) {
+  if (overdue_at != 0) return;
+  if (const auto next = times.next(time)) overdue_at = now + (*next - time);
+}
+
+void schedule_state::review_wait(std::int64_t now) {
+  if (open.empty() || spec.overlap == overlap_policy::allow || spec.overlap == overlap_policy::skip)
+    overdue_at = 0;
+  holdup.clear();
+  if (overdue_at != 0 && overdue_at <= now)
+    holdup = "a time has waited for a whole period, because " + open.front().to + " has not finished";
 }
 
 }  // namespace posthorn::scheduling

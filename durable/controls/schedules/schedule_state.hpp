@@ -42,6 +42,9 @@ struct schedule_state {
   // The first says why the schedule cannot send, and the second why the receiver refused the last message.
   std::string obstacle{}, refusal{};
   std::int64_t failing_since = 0;
+  // By then, a time will have waited for an open firing for a whole period. It is 0 unless one has had to wait.
+  std::int64_t overdue_at = 0;
+  std::string holdup{};  // says what the schedule waits for, once it is overdue
 
   [[nodiscard]] static schedule_state of(const boost::json::value& stored);
   [[nodiscard]] boost::json::object as_json() const;
@@ -59,7 +62,14 @@ struct schedule_state {
   void pass(time_verdict why, std::int64_t time, std::int64_t now);
   void begin(open_firing firing, std::int64_t time, std::int64_t now, bool is_manual);
   void end(const std::string& id, const std::optional<std::string>& failure);
-  [[nodiscard]] const std::string& problem() const noexcept { return obstacle.empty() ? refusal : obstacle; }
+  // Records that `time` waits. The wait counts until a time fires, even if this one is missed meanwhile.
+  void begin_wait(const zoned_cron& times, std::int64_t time, std::int64_t now);
+  // Ends that wait if nothing holds the schedule up any more, and sets `holdup`.
+  void review_wait(std::int64_t now);
+  [[nodiscard]] const std::string& problem() const noexcept {
+    if (!obstacle.empty()) return obstacle;
+    return refusal.empty() ? holdup : refusal;
+  }
 };
 
 }  // namespace posthorn::scheduling

@@ -25,7 +25,7 @@ constexpr std::string_view schedule_openapi = R"({
   "ScheduleDefinition": {"type": "object", "required": ["cron"], "description": "It has either workflow, or to and type.",
     "properties": {"cron": {"type": "string"}, "time_zone": {"type": "string"}, "workflow": {"type": "string"},
       "to": {"type": "string"}, "type": {"type": "string"}, "input": {}, "time_field": {"type": "string"},
-      "overlap": {"type": "string", "enum": ["skip", "allow", "queue", "cancel"]},
+      "overlap": {"type": "string", "enum": ["skip", "allow", "queue", "cancel"], "description": "The default is queue."},
       "missed": {"type": "string", "enum": ["latest", "all", "skip"]},
       "grace": {"type": "integer", "format": "int64", "minimum": 1000, "description": "Milliseconds."}, "paused": {"type": "boolean"}}},
   "ScheduleFiring": {"type": "object", "description": "Times are milliseconds since 1970.",

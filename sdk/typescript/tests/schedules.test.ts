@@ -53,6 +53,21 @@ for (const [overlap, missed, expected, outcomes] of [
   });
 }
 
+test('the default policy for overlaps is queue, and a schedule keeps the former default', async t => {
+  const { schedules } = await started(t);
+  const note = { cron: '@hourly', to: 'diary/a', type: 'note', timeField: 'at' } as const;
+  for (const [name, definition, former] of [
+    ['runs', hourly(1), 'skip'],
+    ['notes', note, 'allow'],
+  ] as const) {
+    const set = async (overlap?: 'skip' | 'allow') =>
+      (await schedules.set(name, { ...definition, overlap } as never)).overlap;
+    assert.deepEqual([await set(), await set(former), await set()], ['queue', former, former]);
+    await set(former === 'skip' ? 'allow' : 'skip');
+    assert.equal(await set(), 'queue');
+  }
+});
+
 for (const [missed, grace, expected] of [
   ['latest', '1m', [3, 4]],
   ['all', '1m', [1, 2, 3, 4]],

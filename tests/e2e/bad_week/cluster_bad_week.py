@@ -60,7 +60,8 @@ class Week:
         for number in range(ARTICLES):
             shop.ask("POST", f"/actors/stock/{article_of(number)}/Add", {"count": ARTICLE_STOCK}, key="first")
         shop.call_customers(0, self.books.customer_count, "join", {})
-        shop.ask("PUT", "/api/schedules/till", {"cron": "* * * * * *", "to": "till/main", "type": "tick", "time_field": "time", "missed": "all"})
+        shop.ask("PUT", "/api/schedules/till", {"cron": "* * * * * *", "to": "till/main", "type": "tick", "time_field": "time",
+                                                "missed": "all", "overlap": "allow"})
         self.say(f"{self.books.customer_count:,} customers have joined")
 
     def start_nodes(self):

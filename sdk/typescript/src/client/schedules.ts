@@ -12,7 +12,7 @@ export interface ScheduleOptions {
   cron: string;
   /** Such as `Europe/Berlin`. Default: UTC. */
   timeZone?: string;
-  /** Applies to a time that comes before the previous run has ended. Default: `skip`, and `allow` for a message. */
+  /** Applies to a time that comes before the previous run has ended. Default: `queue`. */
   overlap?: 'skip' | 'allow' | 'queue' | 'cancel';
   /** Says which times still fire after `grace`. Default: `latest`. */
   missed?: 'latest' | 'all' | 'skip';

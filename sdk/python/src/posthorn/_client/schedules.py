@@ -93,7 +93,7 @@ class AsyncSchedules:
             type: The type of that message.
             input: The run's input or the message: a dict, a dataclass, or a `posthorn.message`, which has its type.
             time_field: This field of the input gets the scheduled time, such as `2030-03-31T09:00:00+02:00`.
-            overlap: Applies to a time before the previous run has ended. Default: `skip`, and `allow` for a message.
+            overlap: Applies to a time before the previous run has ended. Default: `queue`.
             missed: Says which times still fire after `grace`. Default: `latest`.
             grace: Default: 1 minute.
             paused: By default, a new schedule is active, and an existing one stays as it is.
