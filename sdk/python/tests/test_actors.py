@@ -162,6 +162,22 @@ def test_a_reminder_repeats_across_a_crash_until_it_is_cancelled(posthorn_node, 
     assert (node.call(Refill.left, "a"), node.call(Stock.left, "a")) == (20, 0)
 
 
+@pytest.mark.parametrize("when", [{"every": timedelta(hours=1)}, {"cron": "0 * * * *"}])
+def test_the_periods_without_a_worker_give_one_turn(posthorn_node, when):
+    @posthorn.actor("refill")
+    class Refill(Stock):
+        def begin(self):
+            turn().remind("hourly", message(Refill.add, count=10), **when)
+
+    node = posthorn_node([Refill])
+    node.call(Refill.begin, "a")
+    node.kill_worker(down_for=timedelta(minutes=330))
+    node.advance(timedelta(minutes=340))
+    assert node.call(Refill.left, "a") == 10
+    node.advance(timedelta(hours=1))
+    assert node.call(Refill.left, "a") == 20
+
+
 def test_a_turn_sends_to_actors_queues_and_runs(posthorn_node):
     more = posthorn.Signal("more", int)
 

@@ -154,7 +154,6 @@ async def test_a_mistake_fails_only_its_turn(script):
 
     for function, text in [
         (object, "invalid result: object has no form"),
-        (lambda: "é" * 5000, "the result has 10002 bytes"),
         (lambda: [posthorn.turn().send("q", "t", "x" * 9000) for _ in range(3)], "accepts at most 20000"),
         (lambda: posthorn.LATER, "only after defer"),
         (lambda: [posthorn.turn().defer()], "cannot also return"),
@@ -168,6 +167,9 @@ async def test_a_mistake_fails_only_its_turn(script):
         done, failed = await script.results(int, function, int)
         assert (done["verdict"], failed["verdict"], failed["at"]) == ("done", "failed", 1)
         assert text in failed["reason"]
+    results = await script.results(int, lambda: "é" * 5000, int)
+    assert [one["verdict"] for one in results] == ["done", "rejected", "done"]
+    assert "the result has 10002 bytes" in results[1]["reason"]
 
 
 @scripted

@@ -1,15 +1,18 @@
 // Checks for what the compiler cannot check, and for programs in plain JavaScript.
 
+import { invalidValue } from './invalid-values.js';
+
 /** Returns `value` if it can be a name or a key, which the node stores as UTF-8. */
 export function checkString(value: string, what: string): string {
   if (typeof value !== 'string') throw new TypeError(`${what} must be a string, but is of the type ${typeof value}`);
-  if (!value.isWellFormed()) throw new TypeError(`${what} contains half of a surrogate pair: ${JSON.stringify(value)}`);
+  if (!value.isWellFormed())
+    throw invalidValue(new TypeError(`${what} contains half of a surrogate pair: ${JSON.stringify(value)}`));
   return value;
 }
 
 export function checkText(value: string, what: string, sizeMax: number): string {
   const size = Buffer.byteLength(checkString(value, what));
-  if (size > sizeMax) throw new RangeError(`${what} has ${size} bytes, but may have at most ${sizeMax}`);
+  if (size > sizeMax) throw invalidValue(new RangeError(`${what} has ${size} bytes, but may have at most ${sizeMax}`));
   return value;
 }
 
@@ -20,7 +23,7 @@ export function checkFunction<F>(value: F, owner: string): F {
 
 export function checkInteger(value: number, what: string, min = 1): number {
   if (Number.isSafeInteger(value) && value >= min) return value;
-  throw new RangeError(`${what} must be an integer of at least ${min}, but is ${value}`);
+  throw invalidValue(new RangeError(`${what} must be an integer of at least ${min}, but is ${value}`));
 }
 
 /** The option states a fact, and does nothing. */

@@ -1,5 +1,6 @@
 import { checkNoOthers } from './arguments.js';
 import { type Duration, milliseconds } from './duration.js';
+import { invalidValue } from './invalid-values.js';
 
 export interface DelayOptions {
   /** The node delivers the message, or begins the run, after this time. It may be up to 10 years. */
@@ -13,7 +14,7 @@ export function delayOf({ delay, ...others }: DelayOptions = {}): number | undef
   checkNoOthers(others, 'a send');
   // A computed time until a date may be in the past.
   const time = milliseconds(typeof delay === 'number' ? Math.max(delay, 0) : delay);
-  if (time && time > delayMax) throw new RangeError(`the delay '${delay}' is longer than 10 years`);
+  if (time && time > delayMax) throw invalidValue(new RangeError(`the delay '${delay}' is longer than 10 years`));
   return time || undefined;
 }
 

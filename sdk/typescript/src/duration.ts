@@ -1,3 +1,5 @@
+import { invalidValue } from './invalid-values.js';
+
 /** A number of milliseconds, or a string such as `"250ms"`, `"30s"`, `"5m"`, `"24h"` or `"7d"`. */
 export type Duration = number | `${number}${keyof typeof units}`;
 
@@ -14,8 +16,8 @@ export function milliseconds(duration: Duration | undefined): number | undefined
   if (duration === undefined) return undefined;
   const count = typeof duration === 'number' ? duration : parse(duration);
   if (count >= 0 && count <= durationMax) return Math.ceil(count);
-  throw new RangeError(
-    `invalid duration '${duration}': use milliseconds or a string such as "30s", from 0 to 100 years`,
+  throw invalidValue(
+    new RangeError(`invalid duration '${duration}': use milliseconds or a string such as "30s", from 0 to 100 years`),
   );
 }
 
@@ -33,8 +35,10 @@ export function timeoutOf(duration: Duration): number {
 export function dateOf(instant: Instant): number {
   const time = typeof instant === 'string' ? parseDate(instant) : instant?.valueOf();
   if (typeof time === 'number' && Number.isSafeInteger(Math.ceil(time))) return Math.ceil(time);
-  throw new RangeError(
-    `invalid date '${instant}': use a Date, milliseconds since 1970, or a string such as "2030-03-31T09:00+02:00"`,
+  throw invalidValue(
+    new RangeError(
+      `invalid date '${instant}': use a Date, milliseconds since 1970, or a string such as "2030-03-31T09:00+02:00"`,
+    ),
   );
 }
 

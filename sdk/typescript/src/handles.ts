@@ -1,6 +1,7 @@
 // Calls need only the name of a kind, a signal, an update or an output. A browser also uses this module.
 
 import { checkString } from './arguments.js';
+import { invalidValue } from './invalid-values.js';
 
 interface Named {
   readonly name: string;
@@ -19,7 +20,8 @@ export function remote<K extends Named>(name: string): K {
 }
 
 export function addressOf(kind: Named, id: string): string {
-  if (checkString(id, 'the id') === '') throw new TypeError(`the id of a '${kind.name}' must not be empty`);
+  if (checkString(id, 'the id') === '')
+    throw invalidValue(new TypeError(`the id of a '${kind.name}' must not be empty`));
   return `${checkString(kind.name, 'the name of a kind')}/${id}`;
 }
 

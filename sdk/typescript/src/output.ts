@@ -1,6 +1,7 @@
 import { checkInteger, checkNoOthers, checkString } from './arguments.js';
 import { type Duration, timeLimit } from './duration.js';
 import { Rejection } from './errors.js';
+import { invalidValue } from './invalid-values.js';
 import { toJson } from './json.js';
 import { jsonSchemaOf, type Schema, validateNow } from './schema.js';
 import { checkSize } from './wire/items.js';
@@ -87,7 +88,7 @@ export function encodeOutputValue(output: Output, value: unknown): string {
     throw error instanceof Rejection ? new TypeError(error.message) : error;
   }
   const json = checkSize(toJson(valid, what), valueSizeMax, what);
-  if (isTooDeep(json)) throw new RangeError(`${what} has more than ${valueDepthMax} levels`);
+  if (isTooDeep(json)) throw invalidValue(new RangeError(`${what} has more than ${valueDepthMax} levels`));
   return json;
 }
 

@@ -92,7 +92,7 @@ test('an exception ends the task, and is reported with its line', async () => {
   assert.match(node.log[0]!, line('throws'));
 });
 
-test('a result that is not JSON or is too large fails its turn, and names the handler', async () => {
+test('a result that is not JSON or is too large ends its turn, and a failure names the handler', async () => {
   const cycle: unknown[] = [];
   cycle.push(cycle);
   let value: unknown;
@@ -107,8 +107,10 @@ test('a result that is not JSON or is too large fails its turn, and names the ha
     'é'.repeat(limits.bodyMax / 2),
   ]) {
     const [result] = await node.task(go);
-    assert.match(result!.reason, /the result (is not JSON|has 100002 bytes)/);
-    assert.match(result!.reason, line('returns'));
+    const isTooLarge = typeof value === 'string' && value.length > 1000;
+    assert.equal(result!.verdict, isTooLarge ? 'rejected' : 'failed');
+    assert.match(result!.reason, isTooLarge ? /the result has 100002 bytes/ : /the result is not JSON/);
+    if (!isTooLarge) assert.match(result!.reason, line('returns'));
   }
 });
 

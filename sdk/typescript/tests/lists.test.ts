@@ -129,7 +129,9 @@ test('an entry that the node cannot store names its list', async () => {
     [Promise.resolve({ sort: 1 }), /cannot be async/],
     ['anna', /must return \{ value, sort, row \}/],
   ] as const) {
-    assert.match((await resultOf(entry)).reason, reason);
+    const result = await resultOf(entry);
+    assert.equal(result.verdict, 'rejected');
+    assert.match(result.reason, reason);
   }
 });
 

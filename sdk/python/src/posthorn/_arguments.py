@@ -3,6 +3,8 @@
 import os
 from collections.abc import Container, Iterable
 
+from ._invalid_values import invalid_value
+
 
 def check_string(value: object, what: str, size_max: int | None = None) -> str:
     """Returns `value` if it can be a name or a key, which the node stores as UTF-8."""
@@ -11,16 +13,16 @@ def check_string(value: object, what: str, size_max: int | None = None) -> str:
     try:
         size = len(value.encode())
     except UnicodeEncodeError:
-        raise ValueError(f"{what} contains a surrogate: {value!r}") from None
+        raise invalid_value(ValueError(f"{what} contains a surrogate: {value!r}")) from None
     if size_max is not None and size > size_max:
-        raise ValueError(f"{what} has {size} bytes, but may have at most {size_max}")
+        raise invalid_value(ValueError(f"{what} has {size} bytes, but may have at most {size_max}"))
     return value
 
 
 def check_integer(value: object, what: str, minimum: int = 1) -> int:
     if isinstance(value, int) and not isinstance(value, bool) and minimum <= value < 2**53:
         return value
-    raise ValueError(f"{what} must be an integer of at least {minimum}, but is {value!r}")
+    raise invalid_value(ValueError(f"{what} must be an integer of at least {minimum}, but is {value!r}"))
 
 
 def check_options(options: Iterable[str], known: Container[str], owner: str) -> None:

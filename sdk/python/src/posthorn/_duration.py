@@ -3,6 +3,8 @@
 from datetime import UTC, datetime, timedelta
 from typing import TypeAlias, overload
 
+from ._invalid_values import invalid_value
+
 Duration: TypeAlias = timedelta | float
 """A `timedelta`, or a number of seconds."""
 
@@ -17,7 +19,7 @@ def seconds(duration: Duration) -> float:
     if isinstance(count, bool) or not isinstance(count, int | float):
         raise TypeError(f"invalid duration {duration!r}: use a timedelta or a number of seconds")
     if not 0 <= count <= _SECONDS_MAX:
-        raise ValueError(f"invalid duration {duration!r}: it must be from 0 to 100 years")
+        raise invalid_value(ValueError(f"invalid duration {duration!r}: it must be from 0 to 100 years"))
     return count
 
 
@@ -48,7 +50,7 @@ def time_left(duration: Duration) -> int:
 def delay_of(duration: Duration | None) -> int | None:
     """Converts the delay of a send or a start. Returns `None` if there is none."""
     if duration is not None and seconds(duration) > _DELAY_SECONDS_MAX:
-        raise ValueError(f"invalid delay {duration!r}: it must be from 0 to 10 years")
+        raise invalid_value(ValueError(f"invalid delay {duration!r}: it must be from 0 to 10 years"))
     return milliseconds(duration) or None
 
 
@@ -57,7 +59,9 @@ def date_of(instant: datetime) -> int:
     if not isinstance(instant, datetime):
         raise TypeError(f"invalid instant {instant!r}: use a datetime with a time zone")
     if instant.utcoffset() is None:
-        raise ValueError(f"the datetime {instant} has no time zone: add one, such as tzinfo=datetime.UTC")
+        raise invalid_value(
+            ValueError(f"the datetime {instant} has no time zone: add one, such as tzinfo=datetime.UTC")
+        )
     return -((_EPOCH - instant) // _MILLISECOND)
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVa
 from ._arguments import check_options, check_string
 from ._codec import BY_NAME, Signature, plain_json
 from ._duration import Duration, milliseconds
+from ._invalid_values import invalid_value
 from ._output import Output
 
 if TYPE_CHECKING:
@@ -89,7 +90,7 @@ class Kind(ABC):
 
     def address(self, id: str) -> str:
         if not check_string(id, "the id"):
-            raise ValueError(f"the id of a '{self.name}' must not be empty")
+            raise invalid_value(ValueError(f"the id of a '{self.name}' must not be empty"))
         return self.name + "/" + id
 
 

@@ -10,6 +10,7 @@ from typing import Any, Generic, TypeVar, overload
 from ._arguments import check_integer, check_string
 from ._codec import ANY, Codec, codec_of, parse_json
 from ._duration import Duration, time_limit
+from ._invalid_values import invalid_value
 from ._wire.items import Item, check_size, without_none
 from .errors import EncodeError
 
@@ -63,7 +64,7 @@ class Output(Generic[T]):
     def _encode(self, value: T) -> bytes:
         body = check_size(self._codec.encode(value, self._what), _VALUE_SIZE_MAX, f"the {self._what}")
         if body.count(b"[") + body.count(b"{") > _VALUE_DEPTH_MAX and _is_deeper(parse_json(body), _VALUE_DEPTH_MAX):
-            raise EncodeError(f"invalid {self._what}: it has more than {_VALUE_DEPTH_MAX} levels")
+            raise invalid_value(EncodeError(f"invalid {self._what}: it has more than {_VALUE_DEPTH_MAX} levels"))
         return body
 
     def _decode(self, body: bytes) -> T:

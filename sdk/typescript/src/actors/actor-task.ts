@@ -1,3 +1,4 @@
+import { isInvalidValue, repairable } from '../invalid-values.js';
 import { toJson } from '../json.js';
 import { fromExactJson, isPlainJson } from '../json-text.js';
 import { runInScope } from '../scope.js';
@@ -161,14 +162,24 @@ export class ActorTask {
   ): void {
     const { version } = this.kind.state;
     const state = json === this.#state && version === this.#version ? undefined : bodies.add(json, 'the state');
-    const indexes = this.kind.indexValues(json);
+    const indexes = this.#indexValues(json);
     this.task.result({ at, verdict: 'done', state, version, reply, indexes, effects, b: bodies.all }, end);
     this.#state = json;
     this.#version = version;
   }
 
+  #indexValues(json: string | undefined): Record<string, string | null> | undefined {
+    try {
+      return this.kind.indexValues(json);
+    } catch (error) {
+      // If a new release does not accept the stored state, the message is not to blame, and another release may help.
+      throw json === this.#state ? repairable(error) : error;
+    }
+  }
+
   #fail(at: number, error: unknown, handler?: Handler, turn?: TurnRecorder): void {
-    const result = resultOfError(this.task, `'${this.#messages[at]?.type ?? 'index'}'`, error, handler?.code);
+    let result = resultOfError(this.task, `'${this.#messages[at]?.type ?? 'index'}'`, error, handler?.code);
+    if (turn?.of === 'turn' && isInvalidValue(error)) result = { verdict: 'rejected', reason: error.message };
     const readsUser = (turn?.of === 'query' && turn.hasReadUser) || undefined;
     this.task.result({ at, ...result, readsUser }, result.verdict === 'failed' || at >= this.#messages.length - 1);
   }

@@ -2,6 +2,7 @@
 
 import { types } from 'node:util';
 import { checkFunction, checkNoOthers, checkText } from '../arguments.js';
+import { invalidValue } from '../invalid-values.js';
 import { type JsonOf, toJson, untyped } from '../json.js';
 import { sortKeyOf } from './sort-key.js';
 
@@ -38,7 +39,12 @@ export function indexOfList(name: string, compute: ListFunctions<object>[string]
   checkFunction(compute, list);
   const encode = (state: object): string | null => {
     const entry = compute(state);
-    return entry === undefined || entry === null || entry === false ? null : entryJson(entry, list);
+    if (entry === undefined || entry === null || entry === false) return null;
+    try {
+      return entryJson(entry, list);
+    } catch (error) {
+      throw invalidValue(error);
+    }
   };
   return [listPrefix + name, encode] as const;
 }

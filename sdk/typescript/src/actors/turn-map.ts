@@ -1,5 +1,6 @@
 import { checkInteger, checkString } from '../arguments.js';
 import { handled } from '../errors.js';
+import { invalidValue } from '../invalid-values.js';
 import { fromExactJson } from '../json-text.js';
 import { type Item, textAt } from '../wire/items.js';
 import { type MapValues, type MapWriter, mapValueJson } from './map-values.js';
@@ -109,7 +110,7 @@ export class TurnMap implements ActorMap<unknown>, MapWriter {
 function checkKey(key: string): string {
   const size = Buffer.byteLength(checkString(key, 'the key'));
   if (size === 0 || size > keySizeMax)
-    throw new RangeError(`a key must have 1 to ${keySizeMax} bytes, but has ${size}`);
+    throw invalidValue(new RangeError(`a key must have 1 to ${keySizeMax} bytes, but has ${size}`));
   return key;
 }
 

@@ -105,7 +105,7 @@ export interface Turn<State = object, Maps = unknown, Replies extends string = n
    */
   remind<M>(self: Kind<M>, name: string, when: ReminderTime): Sender<M>;
   cancelReminder(name: string): void;
-  /** Like `remind`, but costs no write, and is lost when the actor restarts. */
+  /** Like `remind`, but costs no write, and is lost when the node restarts. */
   timer<M>(self: Kind<M>, name: string, when: TimerTime): Sender<M>;
   cancelTimer(name: string): void;
 

@@ -1,5 +1,7 @@
 // The items of the protocol `posthorn.v1`, which docs/internals/worker-protocol.md specifies.
 
+import { invalidValue } from '../invalid-values.js';
+
 /** A string is sent as UTF-8. */
 export type Body = string | Uint8Array;
 
@@ -69,7 +71,9 @@ export function textAt(item: Item, index: unknown): string | undefined {
 export function checkSize(body: string, sizeMax: number, what: string): string {
   // A UTF-16 code unit takes at most three bytes.
   if (body.length * 3 <= sizeMax || Buffer.byteLength(body) <= sizeMax) return body;
-  throw new RangeError(`${what} has ${Buffer.byteLength(body)} bytes, but the node accepts at most ${sizeMax}`);
+  throw invalidValue(
+    new RangeError(`${what} has ${Buffer.byteLength(body)} bytes, but the node accepts at most ${sizeMax}`),
+  );
 }
 
 /** Collects the bodies of an outgoing item. */

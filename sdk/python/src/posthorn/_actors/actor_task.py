@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any
 
 from .._hooks import Hooked, HookInfo
+from .._invalid_values import invalid_value, is_invalid_value
 from .._reasons import reason_of
 from .._scope import running
 from .._source_lines import describe_error
@@ -208,7 +209,13 @@ class ActorTask:
         if body != self._state or self._version != kind.state.version:
             fields["state"] = bodies.add(body, "the state")
         if kind.indexes:
-            fields["indexes"] = kind.index_values(body)
+            try:
+                fields["indexes"] = kind.index_values(body)
+            except Exception as error:
+                # If a new release does not accept the stored state, the message is not to blame.
+                if body == self._state:
+                    invalid_value(error, is_final=False)
+                raise
         self._state, self._version = body, kind.state.version
         return fields
 
@@ -217,7 +224,10 @@ class ActorTask:
             error = deliberate_error(error)
         if isinstance(error, Reject):
             return self._advance({"verdict": "rejected", "reason": reason_of(error)}, False)
-        return self._advance(self._report(self._at, error, method), True)
+        report = self._report(self._at, error, method)
+        if method and method.role != "query" and is_invalid_value(error):
+            return self._advance({"verdict": "rejected", "reason": reason_of(error)}, False)
+        return self._advance(report, True)
 
     def _report(self, at: int, error: BaseException, method: Method | None) -> Item:
         if not self._task.is_aborted:

@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 from .._arguments import check_string
 from .._codec import dump_json, plain_json
 from .._duration import date_of
+from .._invalid_values import invalid_value
 
 SortKey: TypeAlias = float | Decimal | date
 """A finite number. A `datetime` counts as milliseconds since 1970, and a `date` as its midnight in UTC."""
@@ -60,6 +61,13 @@ def index_of_list(name: str, function: Callable[[Any], object]) -> Callable[[Any
         entry = function(state)
         if entry is None:
             return None
+        try:
+            return encode(entry)
+        except (TypeError, ValueError) as error:
+            invalid_value(error)
+            raise
+
+    def encode(entry: object) -> str:
         if not isinstance(entry, ListEntry):
             raise TypeError(f"the list '{name}' must return a posthorn.ListEntry or None, not {type(entry).__name__}")
         value = check_string(entry.value, f"the value {of_list}", _VALUE_SIZE_MAX)

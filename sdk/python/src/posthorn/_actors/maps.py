@@ -9,6 +9,7 @@ from .._arguments import check_integer, check_string
 from .._codec import Codec, codec_of
 from .._codec.hints import resolve_in
 from .._codec.parts import all_parts, is_equal, is_mutable, parts_of
+from .._invalid_values import invalid_value
 from .._wire.items import body_at
 from ..errors import EncodeError
 from .recorder import MapWrites, Recorder, current_recorder
@@ -241,7 +242,7 @@ def _differs_outside(value: object, old: object, skipped: Container[int]) -> boo
 
 def _check_key(key: str) -> str:
     if not check_string(key, "the key", _KEY_SIZE_MAX):
-        raise ValueError("the key must not be empty")
+        raise invalid_value(ValueError("the key must not be empty"))
     return key
 
 

@@ -228,7 +228,7 @@ class Turn(TurnSender):
     def timer(
         self, name: str, message: Message, *, after: Duration | None = None, every: Duration | None = None
     ) -> None:
-        """Like `remind`, but costs no write, and is lost when the actor restarts."""
+        """Like `remind`, but costs no write, and is lost when the node restarts."""
         if (after is None) == (every is None):
             raise TypeError("a timer needs either 'after' or 'every'")
         self._later("timer", name, message, every, after=milliseconds(after))

@@ -2,6 +2,7 @@
 
 from typing import Any, TypeAlias
 
+from .._invalid_values import invalid_value
 from ..errors import TooLargeError
 
 Item: TypeAlias = dict[str, Any]
@@ -31,7 +32,7 @@ def without_none(fields: dict[str, Any]) -> dict[str, Any]:
 
 def check_size(body: bytes, size_max: int, what: str) -> bytes:
     if len(body) > size_max:
-        raise TooLargeError(f"{what} has {len(body)} bytes, but the node accepts at most {size_max}")
+        raise invalid_value(TooLargeError(f"{what} has {len(body)} bytes, but the node accepts at most {size_max}"))
     return body
 
 
