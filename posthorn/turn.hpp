@@ -401,9 +401,9 @@ public:
   // Cancels a reminder. It is not an error if the reminder does not exist.
   void cancel_reminder(std::string_view name) { raw_.cancel_reminder(name); }
 
-  // Sets a timer that is not durable: it is lost when the actor restarts, and it keeps the actor awake. The
+  // Sets a timer that is not durable: it is lost when the node restarts, and it keeps the actor awake. The
   // actor receives the message in a separate turn, in order with its other messages; if that turn fails, the
-  // message is dropped. The timer replaces an earlier one with the same name. Throws if the name is empty or
+  // message is retried. The timer replaces an earlier one with the same name. Throws if the name is empty or
   // longer than 100 bytes, the delay is negative, the period is not positive, the kind has no handler for the
   // message, or 1000 timers are already set.
   template <class Message, class Fill = detail::no_fields>

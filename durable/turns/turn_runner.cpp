@@ -538,14 +538,18 @@ turn_runner::turn_end turn_runner::take_timer(effects& fx, outgoing& to, std::in
         answer.retry_delay != 0 ? answer.retry_delay : pause_after(failures, pause_.maximum).count();
     if (!keeps_order) timers_.retry_next_at(now + delay);
   } else {
+    if (answer.what != verdict::done)
+      give_up_timer(with_turn_key(due.message, tried.idempotency_key, port_.path), answer.why, to, now);
     port_.turns.on_timer_taken(timers_.take());
-    answer.what == verdict::done ? carry_out(std::move(sent), answer, to, fx)
-                                 : give_up_timer(due.message, answer.why, to, now);
+    if (answer.what == verdict::done) carry_out(std::move(sent), answer, to, fx);
   }
   if (!has_failed) return turn_end::taken;
   failed_ = "the turn of the timer " + in_quotes(due.timer) + " failed: " + answer.why;
-  keeps_order&& answer.retry_delay != 0 ? pause_turns(now, std::chrono::milliseconds{answer.retry_delay})
-                                        : wait_after_failure(now, failures);
+  if (keeps_order && answer.retry_delay != 0) {
+    pause_turns(now, std::chrono::milliseconds{answer.retry_delay});
+  } else {
+    wait_after_failure(now, failures);
+  }
   return turn_end::failed;
 }
 

@@ -419,8 +419,11 @@ TEST_CASE("a send to a name that does not exist fails where it was made, and say
       m.setTo(to);
       m.setAmount(1);
     }));
-    CHECK(p.next_dead_letter().reason == "delivery_limit");
-    CHECK(p.last_failure("/actors/account/anna").find("nothing has the name '" + to + "'") == 0);
+    // A kind or a queue may still come, but an invalid id stays invalid.
+    const bool is_invalid_id = to.starts_with("account/");
+    CHECK(p.next_dead_letter().reason == (is_invalid_id ? "rejected" : "delivery_limit"));
+    if (!is_invalid_id)
+      CHECK(p.last_failure("/actors/account/anna").find("nothing has the name '" + to + "'") == 0);
   }
   const std::string long_name = "account/" + std::string(300, 'a');
   CHECK_FALSE(p.deposit(long_name, 1));
@@ -540,7 +543,7 @@ TEST_CASE("a kind that cannot be is refused with the reason", "[bad_use]") {
 
 // --- what is too large --------------------------------------------------------------------------------------------------
 
-TEST_CASE("what is too large is refused, or fails its turn", "[bad_use]") {
+TEST_CASE("what is too large is refused, or rejects its message at once", "[bad_use]") {
   a_place p;
   // So much that reads as zeros, and takes no memory.
   constexpr std::size_t size = std::size_t{512} << 20;
@@ -563,15 +566,18 @@ TEST_CASE("what is too large is refused, or fails its turn", "[bad_use]") {
                        .delivery_limit(1)
                        .dead_letters_to("dead", "")
                        .supervision(rules)));
+  const auto is_rejected_for = [&p](std::string_view why) {
+    const auto dead = p.next_dead_letter();
+    const auto properties = dead.message->properties();
+    const std::string_view text{reinterpret_cast<const char*>(properties.data()), properties.size()};
+    return dead.reason == "rejected" && text.find(why) != std::string_view::npos;
+  };
   REQUIRE(p.deposit("large/1", 1));
-  CHECK(p.next_dead_letter().reason == "delivery_limit");
-  CHECK(p.last_failure("/actors/large/1").find("exceeds the maximum message size") != std::string::npos);
+  CHECK(is_rejected_for("exceeds the maximum message size"));
   REQUIRE(p.send<bank::Remind>("large/2", [](auto) {}));
-  CHECK(p.next_dead_letter().reason == "delivery_limit");
-  CHECK(p.last_failure("/actors/large/2") != "");
+  CHECK(is_rejected_for("has a name of 1000 bytes"));
   REQUIRE(p.send<bank::Transfer>("large/3", [](auto) {}));
-  CHECK(p.next_dead_letter().reason == "delivery_limit");
-  CHECK(p.last_failure("/actors/large/3").find("exceeds 255 bytes") != std::string::npos);
+  CHECK(is_rejected_for("exceeds 255 bytes"));
   ::munmap(zeros, size);
 }
 

@@ -16,6 +16,7 @@ struct cart : simulated_worker::mode {
                                      std::chrono::seconds{m.getPeriod()});
                  })
                  .on<Deposit>([this](turn<Account>& t, Deposit::Reader m) {
+                   if (fails) throw std::runtime_error{"not now"};
                    if (stashes) return t.stash();
                    t.state().setBalance(t.state().getBalance() * 10 + m.getAmount());
                  })
@@ -33,7 +34,7 @@ struct cart : simulated_worker::mode {
   std::int64_t digits() { return node.state<Account>("cart/1")->getBalance(); }
 
   test_node node;
-  bool stashes = false;
+  bool stashes = false, fails = false;
 };
 
 TEST_CASE_METHOD(cart, "a reminder that is due does not fire after a turn has changed it", "[reminders]") {
@@ -59,6 +60,23 @@ TEST_CASE_METHOD(cart, "the messages of a periodic reminder end with its cancell
   remind(0);
   node.advance(2min);
   CHECK(digits() == 11);
+}
+
+TEST_CASE_METHOD(cart, "the periods behind a failing turn give one turn", "[reminders]") {
+  fails = true;
+  remind(10, 1, 10);
+  node.advance(45s);
+  SECTION("the node runs") {}
+  SECTION("the node restarts") { node.crash_and_restart(); }
+  node.advance(20s);
+  fails = false;
+  for (int seconds = 0; seconds < 120 && digits() == 0; ++seconds) node.advance(1s);
+  // The next period may have ended in that second.
+  CHECK((digits() == 1 || digits() == 11));
+  // No other message waits for its retry, so the next 100 s have ten periods.
+  const auto before = std::to_string(digits()).size();
+  node.advance(100s);
+  CHECK(std::to_string(digits()).size() - before == 10);
 }
 
 TEST_CASE_METHOD(cart, "a reminder that is due does not revive a forgotten actor", "[reminders]") {

@@ -24,7 +24,36 @@ void deposit(lab::turn& t, const char* timer, std::chrono::milliseconds delay, s
   t.after<bank::Deposit>(timer, delay, [&](auto m) { m.setAmount(number); });
 }
 
+bool has_dead_letter(bench& b) {
+  return bench::eventually([&b] {
+    const auto letter = b.node->take("lab.dead");
+    return letter && *letter != nullptr;
+  });
+}
+
 }  // namespace
+
+TEST_CASE("a timer that waits for its retry has one message, and can be cancelled", "[timers]") {
+  volatile_timers timers;
+  timers.apply(a_timer("beat", 10, 10));
+  timers.fall_due(10, {1});
+  ++timers.attempts_of_next().failed;
+  timers.retry_next_at(100);
+  timers.fall_due(99, {1});
+  CHECK(timers.waiting() == nullptr);
+  CHECK(timers.has_retries());
+  SECTION("it comes") {
+    timers.fall_due(100, {1});
+    CHECK(timers.attempts_of_next().failed == 1);
+    CHECK(taken(timers) == "beat ");
+    CHECK(timers.next_due() == 110);
+  }
+  SECTION("it is cancelled") {
+    timers.apply({"beat", nullptr, 0, 0});
+    CHECK_FALSE(timers.next_due());
+  }
+  CHECK_FALSE(timers.has_retries());
+}
 
 TEST_CASE("timers fall due in the order of their times, and wait behind what is older", "[timers]") {
   volatile_timers timers;
@@ -173,7 +202,7 @@ TEST_CASE("timers end when the actor is started again", "[timers]") {
   CHECK(b.seen->all_taken().size() == before);
 }
 
-TEST_CASE("a timer's turn that fails is counted like any, and its message is gone", "[timers]") {
+TEST_CASE("a timer's turn that always fails is retried, and then is a dead letter", "[timers]") {
   std::atomic<int> attempts{0};
   bench b{[&](lab::turn& t, std::int64_t number) {
     if (number == 1) deposit(t, "bomb", 1ms, 2);
@@ -185,12 +214,33 @@ TEST_CASE("a timer's turn that fails is counted like any, and its message is gon
     throw std::runtime_error("it went off");
   }};
   b.send(1);
-  CHECK(b.failed_with("the turn of the timer 'bomb' failed, and its message is discarded: it went off"));
+  CHECK(b.failed_with("the turn of the timer 'bomb' failed: it went off"));
+  CHECK(has_dead_letter(b));
   b.send(3);
   CHECK(b.took({3}));
   CHECK(b.ask().amount == 0);
   CHECK(b.ask("lab/other").amount == 0);
-  CHECK(attempts == 1);
+  CHECK(attempts == 4);
+}
+
+TEST_CASE("a timer's turn that fails once comes again with its key, and other timers stay", "[timers]") {
+  bench b{[&](lab::turn& t, std::int64_t number) {
+    if (number == 1) {
+      deposit(t, "shaky", 0ms, 2);
+      deposit(t, "later", 30ms, 3);
+      return;
+    }
+    if (number == 2) {
+      b.seen->note(t.idempotency_key());
+      if (b.seen->all_texts().size() == 1) throw std::runtime_error("only once");
+    }
+    t.state().setBalance(t.state().getBalance() + number);
+  }};
+  b.send(1);
+  CHECK(b.eventually([&] { return b.ask().amount == 5; }));
+  const auto keys = b.seen->all_texts();
+  REQUIRE(keys.size() == 2);
+  CHECK(keys[0] == keys[1]);
 }
 
 TEST_CASE("an actor with timers does not fall asleep, and one without does", "[timers]") {
@@ -269,7 +319,7 @@ TEST_CASE("too many timers are told, and none of the turn's is set", "[timers]")
   CHECK(b.failed_with("actor 'lab/1' has 1000 timers: cancel some"));
 }
 
-TEST_CASE("the message of a timer cannot be set aside, and that it was rejected is logged",
+TEST_CASE("the message of a timer cannot be set aside, and is a dead letter if it is rejected",
           "[timers][in-process]") {
   bench b{[&](lab::turn& t, std::int64_t number) {
     if (number == 1) deposit(t, "x", 0ms, 2);
@@ -282,6 +332,8 @@ TEST_CASE("the message of a timer cannot be set aside, and that it was rejected 
   b.send(1);
   REQUIRE(b.eventually([&] { return !b.seen->all_texts().empty(); }));
   CHECK(b.seen->all_texts()[0].find("cannot be stashed: set the timer again") != std::string::npos);
+  CHECK(has_dead_letter(b));
+  CHECK(b.seen->all_texts().size() == 1);
   CHECK(b.ask().amount == 0);
   CHECK(b.last_failure() == "");
 }
