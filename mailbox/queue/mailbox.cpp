@@ -3,6 +3,7 @@
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
 #include "mailbox/queue/mailbox_selection.hpp"
+#include "mailbox/queue/refused_sends.hpp"
 #include "mailbox/queue/waiting_letters_limit.hpp"
 
 #include <algorithm>
@@ -174,7 +175,7 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     bool is_refused = false;
     if (book_ != nullptr) {
       if (book_->kept && is_there(m, out)) continue;
-      is_refused = !is_admitted && refuses(*m.message, out, now);
+      is_refused = !is_admitted && refuses_in_order(*m.message, out, now);
       // No publisher would hear that a dead letter was refused.
       if (is_refused && (m.from != publisher_id{} || !m.message->dead_lettered())) {
         refuse(m, out);
@@ -220,6 +221,21 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     }
   }
   keep_within_memory();
+}
+
+// A message that finds room must not overtake one that its sender is about to repeat.
+bool mailbox::refuses_in_order(const envelope& message, effects& out, std::int64_t now) {
+  auto& waiting = book_->refused;
+  if (waiting) [[unlikely]] {
+    if (waiting->must_wait(stamp_of(message.properties()), now)) return true;
+    if (waiting->empty()) waiting.reset();
+  }
+  if (!refuses(message, out, now)) return false;
+  if (const auto stamp = stamp_of(message.properties()); stamp.position != 0) {
+    if (!waiting) waiting = std::make_shared<refused_sends>();
+    waiting->on_refused(stamp, now);
+  }
+  return true;
 }
 
 // The same is in it already. Whoever has published it again hears what its original's publisher does.

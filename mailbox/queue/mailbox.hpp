@@ -90,6 +90,7 @@
 namespace posthorn {
 
 class kept_messages;
+class refused_sends;
 
 // ----------------------------------------------------------------------------------------------------------------
 
@@ -247,6 +248,14 @@ public:
   // The messages go from `holder` to `aside`, who consumes nothing: they go on being held, and `holder` has room for
   // others. No one is blamed, and nothing is written.
   void set_aside(consumer_id holder, consumer_id aside, std::span<const sequence_range> which);
+
+  // The held message waits like a delayed one, until `end_deferral` or its expiry. No delivery is counted, and nothing is
+  // written, so it is ready after a restart.
+  void defer(consumer_id holder, sequence at);
+  // Makes the message ready if it is deferred.
+  void end_deferral(sequence at);
+  // Returns true if a message that was once handed out is held, has come back, or waits for a time.
+  [[nodiscard]] bool is_outstanding(sequence at);
 
   // A transaction locks held messages until its outcome is known. If their consumer answers them, times out or is
   // released meanwhile, they only move to this holder.
@@ -541,6 +550,7 @@ private:
     bool dead = false;
     death_reason why = death_reason::expired;
     bool is_turned_away = false;  // see `dead_letter`
+    bool is_deferred = false;     // It is due only when it expires.
   };
   // Only a mailbox that has rules has one.
   struct rule_book {
@@ -573,6 +583,8 @@ private:
     std::map<sequence, modification> modified;  // Each of these messages is also in return_counts_.
     std::size_t annotations_size = 0;
     std::uint64_t reserved_count = 0, reserved_size = 0;
+    std::shared_ptr<refused_sends>
+        refused;  // It is null unless a sender has to repeat a message, and is never shared.
   };
 
   [[nodiscard]] static std::shared_ptr<const mailbox_rules> no_rules();
@@ -671,6 +683,7 @@ private:
   void inherit_counts(entry& e);
   void drop_front(death_reason why, effects& out);
   [[nodiscard]] bool refuses(const envelope& message, effects& out, std::int64_t now);
+  [[nodiscard]] bool refuses_in_order(const envelope& message, effects& out, std::int64_t now);
   [[nodiscard]] bool is_there(const arrival& m, effects& out);
   [[nodiscard]] bool is_there(const loaded_message& m);
   [[nodiscard]] sequence settled_up_to() const noexcept;

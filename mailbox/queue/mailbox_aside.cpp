@@ -119,7 +119,7 @@ void mailbox::wake_parked(std::int64_t now, effects& out) {
 void mailbox::end_delays() {
   if (delayed_count() == 0) return;
   for (auto& [at, p] : book_->parked) {
-    if (p.dead) continue;
+    if (p.dead || p.is_deferred) continue;
     book_->wakes.erase({p.due, at});
     p.due = 1;
     book_->wakes.emplace(p.due, at);

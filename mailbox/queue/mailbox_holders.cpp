@@ -547,6 +547,34 @@ void mailbox::set_aside(consumer_id from, consumer_id aside, std::span<const seq
   drop_if_idle(k);
 }
 
+void mailbox::defer(consumer_id id, sequence at) {
+  const auto found = holders_.find(id);
+  if (found == holders_.end()) return;
+  if (!book_) book_ = std::make_unique<rule_book>();
+  const sequence_range which[] = {{at, at}};
+  take_held(*found->second, which, left::unanswered, [&](entry& e) {
+    if (e.counted && std::exchange(return_counts_.at(e.at).out, false)) store_counts(e);
+    const std::int64_t due = e.expires_at < arrival_offset ? e.expires_at : 0;
+    park({.e = std::move(e), .due = due, .is_deferred = true});
+  });
+  after_taking(*found->second);
+}
+
+void mailbox::end_deferral(sequence at) {
+  if (!book_) return;
+  const auto found = book_->parked.find(at);
+  if (found == book_->parked.end() || !found->second.is_deferred) return;
+  entry e = unpark(at);
+  ready_size_ -= e.size;  // Both functions add it.
+  put_ready(std::move(e));
+}
+
+bool mailbox::is_outstanding(sequence at) {
+  if (book_ && book_->parked.contains(at)) return !book_->parked.at(at).dead;
+  return find_returned(at) != returned_.end() ||
+         std::ranges::any_of(holders_, [&](const auto& one) { return holds(one.first, at); });
+}
+
 void mailbox::leave_limit_to_consumer() {
   if (!book_) book_ = std::make_unique<rule_book>();
   applies_delivery_limit_ = false;
@@ -586,7 +614,8 @@ past_deliveries mailbox::deliveries_so_far() const {
   for (const auto& [at, counts] : return_counts_) {
     auto& one = out.returned.emplace_back(
         past_deliveries::returned_message{at, counts.attempts_to_store(), counts.returns});
-    if (book_ && book_->parked.contains(at)) one.change.due = book_->parked.at(at).due;
+    if (book_ && book_->parked.contains(at) && !book_->parked.at(at).is_deferred)
+      one.change.due = book_->parked.at(at).due;
   }
   std::ranges::sort(out.returned, {}, &past_deliveries::returned_message::at);
   return out;
