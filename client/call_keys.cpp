@@ -10,6 +10,12 @@ void call_keys::mark(item& call, bool has_time_limit) {
   call.head["key"] = next_name();
 }
 
+void call_keys::mark_keyed(item& call) {
+  if (fields{call}.text("do") != "send") return;
+  const auto& sender = sender_to(call);
+  call.head["session"] = sender.name;
+}
+
 void call_keys::on_ended(const item& call) {
   if (is_in_session(call)) open_.erase(fields{call}.number("number"));
 }
@@ -39,7 +45,7 @@ void call_keys::add_to_session(item& call) {
 
 // An actor remembers few ranges of numbers for each sender, so each receiver has its own sequence without gaps.
 // A receiver that was not used for a generation is forgotten, and starts again under a new name.
-void call_keys::add_sender(item& call) {
+call_keys::numbering& call_keys::sender_to(const item& call) {
   constexpr std::size_t generation_size = 50'000;
   if (recent_senders_.size() >= generation_size) older_senders_ = std::exchange(recent_senders_, {});
   const std::string to{fields{call}.text("to")};
@@ -48,6 +54,11 @@ void call_keys::add_sender(item& call) {
     const auto older = older_senders_.find(to);
     sender = older != older_senders_.end() ? older->second : numbering{next_name()};
   }
+  return sender;
+}
+
+void call_keys::add_sender(item& call) {
+  auto& sender = sender_to(call);
   call.head["sender"] = sender.name;
   call.head["number"] = ++sender.last;
 }

@@ -18,6 +18,8 @@ public:
   [[nodiscard]] std::string next_name() { return prefix_ + std::to_string(name_count_++); }
   // Adds the fields that make a request or a send happen once.
   void mark(item& call, bool has_time_limit);
+  // Names the sender of a send that has a key, so that it keeps its place among the client's other sends.
+  void mark_keyed(item& call);
   void on_ended(const item& call);
   // A copy of a repeated call may arrive after its reply, so no later call may declare that it has ended.
   void on_repeated(const item& call);
@@ -30,6 +32,7 @@ private:
 
   void add_to_session(item& call);
   void add_sender(item& call);
+  [[nodiscard]] numbering& sender_to(const item& call);
   [[nodiscard]] bool is_in_session(const item& call) const;
 
   std::string prefix_;

@@ -103,8 +103,11 @@ std::int64_t client_calls::add(client_call next, clock::time_point now) {
     return 0;
   }
   auto& head = next.message.head;
-  if (next.repeating == client_call::repetition::needs_key && !head.contains("key"))
+  if (head.contains("key")) {
+    keys_.mark_keyed(next.message);
+  } else if (next.repeating == client_call::repetition::needs_key) {
     keys_.mark(next.message, next.within->value() != time_span::longest);
+  }
   head["t"] = "call";
   head["id"] = ++last_id_;
   if (is_from_worker_) head["fromWorker"] = true;

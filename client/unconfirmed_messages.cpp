@@ -6,6 +6,7 @@
 #include "gateway/amqp091/methods.hpp"
 #include "gateway/amqp091/wait_probe.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -84,6 +85,8 @@ std::string unconfirmed_messages::properties_of(const light_publish& message, me
   }
   std::string out;
   encode_properties(properties, out);
+  // Unlike the channel, this sender outlasts a reconnect.
+  if (!message.is_question && may_be_for_actor(message)) append_stamp(out, {sender_named(name_), id});
   return out;
 }
 

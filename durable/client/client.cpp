@@ -73,6 +73,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   broker& node;
   std::unique_ptr<request_port> port;
+  std::uint64_t sender = 0;  // of its sends to actors
 
   blocked_publishes blocked{node, [this](std::chrono::milliseconds delay) {
                               caf::delayed_anon_send(port->handle(), delay, reply{unblock_token, done{}});
@@ -106,12 +107,14 @@ struct client::state : std::enable_shared_from_this<client::state> {
       if (const auto known = kinds_of(node.context()).check_type(key, m.type); !known)
         return at_once<void>(known.error());
     }
+    const bool is_ordered = exchange.empty() && reply_to.empty() && key.find('/') != std::string_view::npos;
     auto message = make_call_envelope({.exchange = exchange,
                                        .to = key,
                                        .type = m.type,
                                        .reply_to = reply_to,
                                        .correlation = correlation,
-                                       .is_json = is_json},
+                                       .is_json = is_json,
+                                       .stamp = {.sender = is_ordered ? sender : 0}},
                                       m.body);
     if (!deadline) return submit(std::move(message), correlation);
     auto& context = node.context();
@@ -349,6 +352,7 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
   std::random_device entropy;
   const auto run = context.simulated != nullptr ? context.simulated->choose(UINT64_MAX)
                                                 : std::uint64_t{entropy()} << 32 | entropy();
+  s.sender = sender_named(std::to_string(run));
   const auto take = [weak = std::weak_ptr<state>{state_}](const envelope_ptr& m) {
     if (const auto alive = weak.lock()) alive->on_answer(m);
   };

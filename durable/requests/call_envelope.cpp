@@ -17,6 +17,7 @@ envelope_ptr make_call_envelope(const call_fields& call, std::span<const std::by
                          .type = call.type,
                          .is_persistent = call.is_persistent},
                         encoded);
+  if (call.stamp.sender != 0) append_stamp(encoded, call.stamp);
   return make_envelope(call.exchange, call.to, std::as_bytes(std::span{encoded}), call.is_persistent, body,
                        {}, source_of_user(call.user_text));
 }

@@ -5,6 +5,7 @@
 
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/field_table.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -22,6 +23,7 @@ struct call_fields {
   std::string_view user_text{};
   std::optional<std::uint8_t> priority{};
   bool is_json = true, is_persistent = true;
+  sender_stamp stamp{};
 };
 
 [[nodiscard]] envelope_ptr make_call_envelope(const call_fields& call, std::span<const std::byte> body);

@@ -22,6 +22,7 @@
 #include "durable/turns/translation.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 
 #include <algorithm>
 
@@ -44,6 +45,25 @@ bool is_full_for(const journal& from, const queue_port& to) {
   if (to.group != from.group()) return false;
   const auto led = to.path.empty() ? to.led.load() : to.origin->node.durable->find_led(to.origin->name);
   return led && led->is_full();
+}
+
+// Returns true if the receiver is an actor that keeps the order of this sender. The calls of an activity, the messages of
+// the node's own actors and the replies to steps are independent of each other.
+bool needs_stamp(const raw_turn::parts& from, const queue_port& to, const envelope& message) {
+  if (from.kind.is_activity() || is_internal_actor(from.kind.name)) return false;
+  if (to.is_forwarding_port()) return to.subscriber != nullptr;
+  return !to.path.empty() && !is_name_of_client(to.origin->name) &&
+         !requests::is_step(to.origin->name, correlation_id_of(message.properties()).value_or(""));
+}
+
+envelope_ptr stamped_by(const raw_turn::parts& turn, const envelope_ptr& message) {
+  auto copy = with_stamp(message, {.sender = sender_named(turn.name)});
+  // The tracer marks the original only when the turn is durable.
+  if (turn.node.tracer.is_watching())
+    turn.sent.traces.emplace_back([message, copy] {
+      if (message->trace_mark() != 0) copy->set_trace_mark(message->trace_mark());
+    });
+  return copy;
 }
 
 // An actor that cannot be read counts as one that is there.
@@ -138,6 +158,7 @@ bool raw_turn::is_actor(std::string_view name) const {
 void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
                        bool must_exist, std::string_view to) {
   const auto& in = context();
+  envelope_ptr stamped;
   for (auto port : targets) {
     if (must_exist && is_full_for(in.writes, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +
@@ -150,7 +171,9 @@ void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, con
                        " has to run on this node, whose program lacks its kind: add kinds that send to each "
                        "other to the same program"};
     }
-    while (port && !in.sent.add(in.writes, *port, message, in.when.now)) {
+    const bool is_ordered = needs_stamp(in, *port, *message);
+    if (is_ordered && !stamped) stamped = stamped_by(in, message);
+    while (port && !in.sent.add(in.writes, *port, is_ordered ? stamped : message, in.when.now)) {
       if (port->is_forwarding_port()) {
         throw turn_error{"an exchange routes to " + port->described +
                          ", whose kind this program does not have: add the kind, or unbind the actor"};

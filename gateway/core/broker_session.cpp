@@ -4,6 +4,7 @@
 #include "broker/queues/topology/broker_events.hpp"
 #include "broker/telemetry/node_events.hpp"
 #include "gateway/core/session_activity.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 
 #include <memory>
 #include <utility>
@@ -202,6 +203,9 @@ session_channel& broker_session::channel() {
 
 void broker_session::open_channel(session_channel& c) {
   active().traffic.open(c);
+  // The ids of connections begin again after a restart, while messages with their stamps may still wait.
+  c.sender = sender_named(std::to_string(connection_.id().value << 16U | c.incarnation),
+                          std::to_string(node_.now()));
   active_->channels.push_back(&c);
 }
 

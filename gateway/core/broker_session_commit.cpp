@@ -42,12 +42,15 @@ Entry& work_for_queue(std::vector<Entry>& all, Index& index, const queue_ptr& qu
 
 // All messages for one actor share a target, so that they keep their order across subscriptions.
 void add_atomic_targets(running_commit& run, transaction::publish& one, const transaction_service& manager) {
+  envelope_ptr for_actors;
   for (auto& queue : one.queues) {
     const auto* const actor = queue->is_subscription ? &*port_of(*queue).subscriber : nullptr;
     const queue_ptr& target = actor != nullptr ? actor->mailbox : queue;
     if (!manager.takes(*target)) continue;
+    if (target->of_actor && !for_actors) for_actors = stamped_for(*target, one.sender, one.message);
+    const auto& message = target->of_actor ? for_actors : one.message;
     work_for_queue(run.work.targets, run.target_index, target)
-        .messages.push_back(actor != nullptr ? actor->convert(*one.message) : one.message);
+        .messages.push_back(actor != nullptr ? actor->convert(*message) : message);
     queue.swap(one.queues[one.atomic_count++]);
   }
 }

@@ -24,6 +24,7 @@ std::optional<refusal> broker_session::hold(transaction& tx, session_channel& c,
   node_.mark_fan_out(message, c.route.queues.size());
   transaction::publish next{std::move(message), c.route.queues, c.route.replies,
                             c.route.figures,    mandatory,      lease_ == lease_state::held};
+  next.sender = c.sender;
   if (auto no = reserve_held(next.size())) return no;
   connection_.worker().turn.spend(next.queues.size());
   note_work(tx);

@@ -1,7 +1,10 @@
 #include "gateway/core/queue_traffic.hpp"
 
 #include "actors/woken_together.hpp"
+#include "broker/interfaces/internal_actors.hpp"
 #include "broker/queues/writing/subscribed_actor.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 
 #include <algorithm>
 
@@ -163,11 +166,21 @@ queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
   return p;
 }
 
+// Calls are independent of each other. A client whose order outlasts its connection has set a stamp with a position.
+envelope_ptr stamped_for(const queue_definition& actor, std::uint64_t sender, const envelope_ptr& message) {
+  const auto properties = message->properties();
+  if (sender == 0 || !reply_to_of(properties).value_or("").empty() || stamp_of(properties).position != 0 ||
+      is_internal_actor(actor.name))
+    return message;
+  return with_stamp(message, {.sender = sender});
+}
+
 // All messages for one actor share a parcel, so that they keep their order across subscriptions.
-void queue_traffic::publish_subscribed(const queue_definition& queue, const envelope& message,
-                                       publisher_id from, std::uint64_t number) {
-  const auto& to = *port_of(queue).subscriber;
-  parcel_for(to.mailbox).publishes.messages.push_back({to.convert(message), from, number});
+void queue_traffic::publish_to_actor(const queue_ptr& queue, const envelope_ptr& message, publisher_id from,
+                                     std::uint64_t number) {
+  if (!queue->is_subscription) return parcel_for(queue).publishes.messages.push_back({message, from, number});
+  const auto& to = *port_of(*queue).subscriber;
+  parcel_for(to.mailbox).publishes.messages.push_back({to.convert(*message), from, number});
 }
 
 void queue_traffic::drop_gathered() noexcept {

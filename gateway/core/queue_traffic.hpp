@@ -41,6 +41,10 @@ namespace posthorn::gateway {
   return {queue.id.value | std::uint64_t{queue.group != group_id{}} << 63U};
 }
 
+// Returns the message as this actor gets it from a channel with this `sender`.
+[[nodiscard]] envelope_ptr stamped_for(const queue_definition& actor, std::uint64_t sender,
+                                       const envelope_ptr& message);
+
 // Adds the answer to one delivery. It extends the last answer if that is of the same kind.
 inline void append_answer(std::vector<held_answer>& answers, consumer_id holder, sequence at, outcome how,
                           const modification_ptr& change) {
@@ -101,6 +105,7 @@ struct channel_holder {
 // One channel's publishes that are not settled, its consumers, and the deliveries that they hold.
 struct channel_traffic {
   std::uint16_t incarnation = 0;  // tells publishers apart when a channel's number is used again
+  std::uint64_t sender = 0;  // Its messages to actors get this stamp, unless it is 0: see sender_stamp.hpp.
   publish_ledger published;
   delivery_ledger delivered;
   std::vector<channel_holder> holders;  // the index is what the ledger of deliveries knows
@@ -151,9 +156,11 @@ public:
     large_size_ = size > in_flight_max / 2 ? size : 0;
     if (in_flight_ > in_flight_max + large_size_) is_full_ = true;
     const publisher_id from{(client_.value << 16) | c.incarnation};
+    envelope_ptr for_actors;
     for (const auto& queue : queues) {
-      if (queue->is_subscription) [[unlikely]] {
-        publish_subscribed(*queue, *message, from, number);
+      if (queue->of_actor || queue->is_subscription) [[unlikely]] {
+        if (!for_actors) for_actors = stamped_for(*queue, c.sender, message);
+        publish_to_actor(queue, for_actors, from, number);
       } else {
         parcel_for(queue).publishes.messages.push_back({message, from, number});
       }
@@ -291,8 +298,8 @@ private:
     return find_parcel(queue);
   }
   parcel& find_parcel(const queue_ptr& queue);
-  void publish_subscribed(const queue_definition& queue, const envelope& message, publisher_id from,
-                          std::uint64_t number);
+  void publish_to_actor(const queue_ptr& queue, const envelope_ptr& message, publisher_id from,
+                        std::uint64_t number);
   void look_for_room() noexcept {
     if (is_full_ && in_flight_ <= in_flight_max / 2 + large_size_) is_full_ = false;
   }

@@ -45,6 +45,7 @@ public:
     bool is_kept = false;          // It has no queue, and the transaction manager keeps it.
     std::size_t atomic_count = 0;  // This many of the first queues get it from the transaction manager.
     std::size_t counted_size = 0;  // It had this size when it was added.
+    std::uint64_t sender = 0;      // of its channel
 
     // The memory that it takes, in bytes.
     [[nodiscard]] std::size_t size() const noexcept;

@@ -222,8 +222,17 @@ void calling::start_send(std::int64_t id, const workers::item& call) {
   if (workers::fields{call}.has("key") && !check_actor_rights(*message) && is_known_conflict(node_, *message))
     return out_.send(workers::conflict_item(id));
   std::string receiver{message->exchange().empty() ? message->routing_key() : ""};
-  if (const auto no = publish(std::move(message))) return refuse(id, *no);
-  sends_.push_back({channel_.published.last(), id, node_.now(), std::move(receiver)});
+  const auto stamp = stamp_of(message->properties());
+  const auto now = node_.now();
+  if (refused_.must_wait(stamp, now))
+    return out_.send(
+        reply_item(id, call_error::unavailable,
+                   "an earlier send waits, because the receiver's mailbox is full or cannot be reached"));
+  if (const auto no = publish(std::move(message))) {
+    if (no->why == refusal::kind::resource_error) refused_.on_refused(stamp, now);
+    return refuse(id, *no);
+  }
+  sends_.push_back({channel_.published.last(), id, now, std::move(receiver), stamp});
   arm_timer();
 }
 
@@ -326,9 +335,10 @@ void calling::on_settled(std::uint64_t last, std::span<const std::uint64_t> reje
       finish(*step.call, rejection(step.call->id, number, step.call->message->routing_key()));
   }
   for (; !sends_.empty() && sends_.front().number <= last; sends_.pop_front()) {
-    const auto& [number, id, sent_at, receiver] = sends_.front();
-    out_.send(std::ranges::binary_search(rejected, number) ? rejection(id, number, receiver)
-                                                           : reply_item(id));
+    const auto& [number, id, sent_at, receiver, stamp] = sends_.front();
+    const bool is_rejected = std::ranges::binary_search(rejected, number);
+    if (is_rejected) refused_.on_refused(stamp, node_.now());
+    out_.send(is_rejected ? rejection(id, number, receiver) : reply_item(id));
   }
   if (sends_.empty() && !leaves_because_.empty()) client_.handle().post([this] { leave(); });
 }

@@ -15,6 +15,7 @@
 #include "durable/workers/dispatcher/calls.hpp"
 #include "gateway/worker/actor_searches.hpp"
 #include "gateway/worker/item_output.hpp"
+#include "mailbox/queue/refused_sends.hpp"
 
 #include <deque>
 #include <list>
@@ -66,6 +67,7 @@ private:
     std::uint64_t number = 0;
     std::int64_t id = 0, sent_at = 0;
     std::string receiver{};  // empty for an exchange
+    sender_stamp stamp{};
   };
   struct deferred_call {
     workers::item call{};
@@ -114,6 +116,8 @@ private:
 
   call_table<open_request> requests_;  // by their numbers
   std::deque<open_send> sends_;
+  // A mailbox knows only its own refusals, and forgets them when its actor sleeps or moves.
+  refused_sends refused_;
   std::list<deferred_call> deferred_;
   std::string deferred_by_;  // This alarm blocks each of them.
   std::size_t requests_size_ = 0, deferred_size_ = 0, search_count_ = 0;

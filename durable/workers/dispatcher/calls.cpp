@@ -84,6 +84,15 @@ void add_sender_of_call(const fields& call, std::string_view account, field_tabl
   headers.add(std::string{sender_number::number_header}, field_value::of_long(number_of_call(call)));
 }
 
+// The sends of one client to one actor keep their order. A client numbers its calls, and repeats them under their numbers.
+sender_stamp stamp_of_send(const fields& call, std::string_view account) {
+  const auto session = call.has("sender") ? call.text_or("sender") : short_field(call, "session", 0);
+  if (session.empty() || call.number_or("delay") != 0 ||
+      call.text_or("to").find('/') == std::string_view::npos)
+    return {};
+  return {sender_named(session, account), static_cast<std::uint64_t>(call.number_or("id"))};
+}
+
 field_table headers_of_call(const fields& call, call_verb verb, std::string_view account) {
   field_table headers;
   const bool is_in_session =
@@ -164,6 +173,7 @@ envelope_ptr envelope_of_call(const item& call, const call_origin& from) {
   call_fields out;
   if (const auto type = type_of_call(given, verb); !type.empty()) out.type = type;
   out.headers = headers_of_call(given, verb, from.account);
+  if (verb == call_verb::send) out.stamp = stamp_of_send(given, from.account);
   if (verb == call_verb::request) {
     out.reply_to = from.reply_to;
     out.correlation = from.correlation;

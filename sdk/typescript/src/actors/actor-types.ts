@@ -19,7 +19,7 @@ export interface ActorOptions extends KindOptions {
   retryMin?: Duration;
   /** The longest delay. Default: 10 minutes. */
   retryMax?: Duration;
-  /** Makes later messages wait for one that has failed. By default, they overtake it. */
+  /** Makes all later messages wait for one that has failed. By default, only those of its sender do. */
   strictOrder?: boolean;
   /** An actor is erased after this long without a turn. Default: never. */
   forgetAfter?: Duration;

@@ -157,7 +157,8 @@ export class Calls implements Poller {
       const size = item.b?.[0]?.length ?? 0;
       signal?.throwIfAborted();
       this.#admit(size);
-      if (nature === 'change' && item.key === undefined) this.#deduplication.mark(item, Number.isFinite(timeout));
+      if (item.key !== undefined) this.#deduplication.markKeyed(item);
+      else if (nature === 'change') this.#deduplication.mark(item, Number.isFinite(timeout));
       item.id = ++this.#lastId;
       if (deadline === 'default' && Number.isFinite(beginWithin)) item.defaultDeadline = true;
       if (this.isOfWorker) item.fromWorker = true;

@@ -35,6 +35,11 @@ export class Deduplication {
     else call.key = this.#nextName();
   }
 
+  /** Names the sender of a send that has a key, so that it keeps its place among the client's other sends. */
+  markKeyed(call: Item): void {
+    if (call.do === 'send') call.session = this.#nextNumber(call.to, 0).sender;
+  }
+
   onEnded(call: Item): void {
     const session = this.#session;
     if (!session || call.key !== session.key) return;
@@ -62,9 +67,9 @@ export class Deduplication {
 
   // An actor remembers few ranges of numbers for each sender, so each receiver has its own sequence without gaps.
   // A receiver that was not used for a generation is forgotten, and starts again under a new name.
-  #nextNumber(to: unknown): SenderNumber {
+  #nextNumber(to: unknown, step = 1): SenderNumber {
     const last = this.#recent.get(to) ?? this.#older.get(to);
-    const next = { sender: last?.sender ?? this.#nextName(), number: (last?.number ?? 0) + 1 };
+    const next = { sender: last?.sender ?? this.#nextName(), number: (last?.number ?? 0) + step };
     if (this.#recent.set(to, next).size >= this.generationSize) {
       this.#older = this.#recent;
       this.#recent = new Map();

@@ -25,7 +25,7 @@ class ActorOptions(KindOptions, total=False):
         attempts: A message whose handler raises is dead-lettered after this many attempts. Default: 101.
         retry_min: The delay after the first failure. It doubles with each further one. Default: 5 ms.
         retry_max: The longest delay. Default: 10 minutes.
-        strict_order: Makes later messages wait for one that has failed. By default, they overtake it.
+        strict_order: Makes all later messages wait for one that has failed. By default, only its sender's do.
         forget_after: An actor is erased after this long without a turn. Default: never.
         stash_max: The most messages that one actor may stash. Default: 1,000.
         changes: The exchange or queue that gets each new state.

@@ -105,7 +105,9 @@ class Calls:
             reply.set_exception(error)
             return
         has_timeout = math.isfinite(call.timeout)
-        if call.nature == "change" and call.item.get("key") is None:
+        if call.item.get("key") is not None:
+            self._deduplication.mark_keyed(call.item)
+        elif call.nature == "change":
             self._deduplication.mark(call.item, has_timeout)
         if has_timeout:
             call.ends_at = self._environment.now() + call.timeout

@@ -37,6 +37,11 @@ class Deduplication:
         else:
             call["key"] = next(self._names)
 
+    def mark_keyed(self, call: Item) -> None:
+        """Names the sender of a send that has a key, so that it keeps its place among the client's other sends."""
+        if call["do"] == "send":
+            call["session"], _ = self._next_number(call["to"], step=0)
+
     def on_ended(self, call: Item) -> None:
         session = self._session
         if session is None or call.get("key") != session.key:
@@ -59,11 +64,11 @@ class Deduplication:
         session.open.add(session.last)
         call.update(key=session.key, generated=True, number=session.last, open=session.first_open)
 
-    def _next_number(self, to: str) -> tuple[str, int]:
+    def _next_number(self, to: str, step: int = 1) -> tuple[str, int]:
         # An actor remembers few ranges of numbers for each sender, so each receiver has a sequence without gaps.
         # A receiver that was not used for a generation is forgotten, and starts again under a new name.
         sender, last = self._recent.get(to) or self._older.get(to) or (next(self._names), 0)
-        self._recent[to] = (sender, last + 1)
+        self._recent[to] = (sender, last + step)
         if len(self._recent) >= self._generation_size:
             self._older, self._recent = self._recent, {}
-        return sender, last + 1
+        return sender, last + step
