@@ -53,7 +53,7 @@ durable = static_library('durable',
   'live/poll_items.cpp', 'live/token_gate.cpp',
   'workflows/execution_checks.cpp', 'workflows/oversights.cpp', 'workflows/value_digest.cpp', 'encoding/exact_integers.cpp',
   'requests/call_envelope.cpp', 'requests/reply_mailbox.cpp', 'requests/reply_receipts.cpp', 'requests/request_port.cpp',
-  'turns/lent_messages.cpp', 'turns/parsed_message.cpp',
+  'turns/lent_messages.cpp', 'turns/parsed_message.cpp', 'turns/sender_lines.cpp', 'turns/turn_runner_order.cpp',
   workflow_capnp[1],
   override_options: hot_code + ('unity_size=35' in hot_code ? ['unity_size=44'] : []),
   cpp_pch: small_pch['broker'], kwargs: durable_settings)

@@ -403,7 +403,7 @@ public:
     return std::move(*this);
   }
   // While a message is being retried, later messages wait, so that an actor handles all messages in order.
-  // Default: later messages may overtake it.
+  // Default: only the later messages of its sender wait.
   durable&& strict_order() {
     kind_->is_strictly_ordered = true;
     return std::move(*this);

@@ -43,6 +43,7 @@ programs = [
 recorded_tests = ['[#turn_recorder_test]', '[#durable_test]', '[#lifecycle_test]', '[#history_test]', '[#timers_test]',
   '[#conversation_test]', '[#replies_test]', '[#stash_test]']
 worker_tests = ['[#limited_calls_test]', '[#lifecycle_test]', '[#key_epochs_test]', '[#lease_test]', '[#failing_test]~"a service that is away*"',
+  '[#sender_order_test]',
   '[#conversation_test]~[threads]~"activities wait on threads*"~"of an answer and its deadline*"',
   '[workflow]~"a crash at any fault point*"~"cancelled calls are not made*"~"thousands of*"']
 two_actors_tests = {'actors': '[generated]',

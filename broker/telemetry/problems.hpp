@@ -162,6 +162,7 @@ struct known_problem {
   std::uint64_t count = 1;              // how often it was reported
   stop_cause cause{};
   std::string stack{};  // the frames that ended the reason; only for users who may read the actor's messages
+  std::uint64_t held_count = 0;  // messages that wait behind earlier ones of their senders
 };
 
 class problem_list {
@@ -171,6 +172,8 @@ public:
   // Adds a problem, or updates its reason. `now` is in milliseconds since 1970.
   void begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now,
              stop_cause cause = {});
+  // If the problem is listed, `of` and `by_reason` add this number to its reason.
+  void set_held_count(problem_kind what, const std::string& path, std::uint64_t count);
   // Removes the problem, if it is listed.
   void end(problem_kind what, const std::string& path);
 

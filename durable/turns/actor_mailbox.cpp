@@ -56,6 +56,7 @@ public:
     noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
     const auto slept = scheduled_ != nullptr ? std::move(scheduled_->slept) : nullptr;
     if (slept) resume(*slept);
+    if (!std::exchange(has_begun_, true) && box_.delayed_count() != 0) turns_.restore_lines(reader());
     turns_.begin(self_, fx());
     // At this time, no message has expired and no retry is due.
     if (slept && slept->has_held) dispatch(/*now=*/1);
@@ -120,7 +121,7 @@ private:
       port_.figures().add(queue_event::delivered, done);
       port_.figures().add(queue_event::acknowledged, done);
     }
-    if (turns_.has_failed()) noted_.give_all_back(box_);
+    if (turns_.take_has_given_back() || turns_.has_failed()) noted_.give_all_back(box_);
     if (turns_.remote() != nullptr) [[unlikely]]
       after_remote_turns(now);
     (void)turns_.poll_functions(fx());
@@ -136,6 +137,7 @@ private:
     share_.watch(fx().deliveries, arrivals_, now);
     turns_.keep(fx());
     for (auto& d : fx().dead_letters) give_up(d, now);
+    turns_.update_lines(fx());
   }
 
   // --- workers ---
@@ -468,6 +470,7 @@ private:
     turns_.give_back_parked(fx());
     turns_.end_pause();
     fail_waiting_callers(erasure, now);
+    turns_.expect_removals({{}, sequence_end});
     erasure.message_count = box_.purge(fx());
   }
 
@@ -526,6 +529,7 @@ private:
     noted_.give_all_back(box_);
     turns_.give_back_all(fx());
     turns_.give_back_unknown(fx());
+    turns_.expect_removals({{}, sequence_end});
     purge(request);
   }
 
@@ -540,6 +544,9 @@ private:
       turns_.give_back_all(fx());
       turns_.give_back_unknown(fx());
       turns_.end_pause();
+      if (!taking->picks.empty()) turns_.expect_removals({taking->picks.front().at, taking->picks.back().at});
+    } else if (std::holds_alternative<take_all_messages>(message.order->what)) {
+      turns_.expect_removals({{}, sequence_end});
     }
     mailbox_actor::handle(message);
   }
@@ -593,6 +600,7 @@ private:
   bool may_hold_back_ =
       scheduled_ != nullptr && !turns_.handler().uses_workers() && !turns_.handler().prepares();
   bool is_creation_due_ = false;  // a message has come, and `queue_port::first_write` may still wait
+  bool has_begun_ = false;        // `begin` is called again after each failed turn.
   bool is_outdated_ = false;      // its handler has to be replaced
   bool is_changing_ = false;      // The batch that is being written may change what a query returns.
   bool has_served_ = false;       // it has had a turn, a query or an order since it woke

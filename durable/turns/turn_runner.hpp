@@ -6,8 +6,8 @@
 // turn is over; messages that a turn sets aside are held under a second id, so that they keep nobody waiting.
 //
 // Messages are taken one at a time and in order. When one fails, the actor ends with the failure as its reason, and its
-// successor starts at once. The message stands aside, longer each time, and those behind it go on; if the kind wants a strict
-// order, they wait. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
+// successor starts at once. The message stands aside, longer each time, and so do the later ones of its sender. Others go on,
+// unless the kind wants a strict order. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
 // calls of an activity are exempt from that.
 //
 // A successor keeps the timers only after a failed turn. Messages that were set aside come again.
@@ -25,6 +25,7 @@
 #include "durable/timers/volatile_timers.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/turns/result_offers.hpp"
+#include "durable/turns/sender_lines.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -63,7 +64,8 @@ public:
   bool take(effects& fx, outgoing& to, std::int64_t now);
   // There is more to take at once.
   [[nodiscard]] bool wants_turn(std::int64_t now) const {
-    return (!to_take_.empty() || timers_.waiting() != nullptr) && !is_pending_ && may_take(now);
+    return (!to_take_.empty() || timers_.waiting() != nullptr || needs_dispatch_) && !is_pending_ &&
+           may_take(now);
   }
   // Delivers the reply into `fx` if it can have its turn at once. Otherwise, the offer is declined.
   void take_offer(std::shared_ptr<result_offer> offer, effects& fx, std::int64_t now);
@@ -123,6 +125,17 @@ public:
   // Nothing would be lost if it fell asleep.
   [[nodiscard]] bool at_rest() const;
 
+  // --- the order of each sender (turn_runner_order.cpp) ---
+
+  // Finds the senders of the messages that wait for a retry in a new mailbox. Call it once, before the first delivery.
+  void restore_lines(const mailbox::store_reader& read);
+  // An operator is about to remove some of these messages.
+  void expect_removals(sequence_range among);
+  // Lets the messages go on that were held behind dead letters or removed messages, and updates the listed problem.
+  void update_lines(const effects& fx);
+  // Returns true, once, if delivered messages have gone back to the mailbox. Later deliveries must then follow them.
+  [[nodiscard]] bool take_has_given_back() noexcept { return std::exchange(has_given_back_, false); }
+
   // --- sleeping with messages (turn_runner_sleep.cpp) ---
 
   // Sets `cause` and `until`, and what `resume` needs. Returns false if the actor would lose something by sleeping.
@@ -170,6 +183,11 @@ private:
   [[nodiscard]] bool is_listed_since_sleep(const message_handler::answer& kept) const;
   void end_slept_problems();
   void arm_timers(std::int64_t now);
+  [[nodiscard]] bool orders_senders() const;
+  void hold_successors_of(sequence at, const envelope& message);
+  void release_successors_of(sequence at);
+  void line_up(delivery message);
+  void wake_held(const std::vector<sequence>& woken);
 
   // fixed after construction, except by `replace_handler`
   node_context& node_;
@@ -215,6 +233,11 @@ private:
   sequence traced_{};        // the tracer knows that this pending message was delivered
   // The next turn first asked for a worker at this time of the steady clock, or never if it is 0.
   std::int64_t pending_since_ = 0;
+  sender_lines lines_;
+  std::optional<sequence_range> removals_;  // The lines may have messages in this range that are gone.
+  std::size_t reported_held_count_ = 0;
+  bool needs_dispatch_ = false;  // Holding or waking messages has given the mailbox more to deliver.
+  bool has_given_back_ = false;
 };
 
 }  // namespace posthorn

@@ -78,6 +78,7 @@ void turn_runner::return_paused(std::int64_t now) {
   std::vector<sequence_range> all;
   for (std::size_t i = 0; i < to_take_.size(); ++i) all.push_back({to_take_[i].at, to_take_[i].at});
   to_take_.clear();
+  lines_.revoke_admissions();
   box_.set_credit(own_, 0);
   box_.return_unsent(own_, all, now);
 }
