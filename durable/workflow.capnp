@@ -75,6 +75,11 @@ struct Run {  # The state of a run's actor.
   traceparent @46 :Text;   # These two are the trace context of its start.
   tracestate @47 :Text;
   isUnheard @48 :Bool;     # Nobody has asked for its result, so its failure is a listed problem.
+
+  # See durable/workflows/run_undos.hpp.
+  undoingCount @49 :UInt32;  # Steps and their early undos in the map "undoing".
+  isFinishing @50 :Bool;     # Its code has ended with `result` or `nextInput`, and it waits for that map.
+  isUndoStuck @51 :Bool;     # An undo needs an operator, although `hasFailedCompensation` is not set.
 }
 
 struct Attribute {
@@ -120,6 +125,11 @@ struct Entry {
   isHandled @25 :Bool;     # The step has failed only because its reply is missing or unusable.
   isException @26 :Bool;   # The error reply to the step quotes an exception.
   release @27 :UInt32;     # A hash of the release whose code has made the digest. 0: unknown.
+  rank @28 :UInt32;        # step_spec describes these four.
+  rules @29 :UInt8;
+  unwinds @30 :Bool;
+  isUndoneEarly @31 :Bool;
+  isHeld @32 :Bool;        # The code gets this end only after the step's undo, by a second entry.
 }
 
 struct Options {  # Those of a start. 0 and an empty text mean that an option is not set.

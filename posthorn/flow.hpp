@@ -198,7 +198,8 @@ public:
     detail::set_reuse(wait_->spec_for_option("reuse"), policy);
     return *this;
   }
-  // If the run fails or is cancelled, this message goes to an actor, an activity or a queue. The undo of an ask or a child is
+  // This message goes to an actor, an activity or a queue if the run fails or is cancelled, or if the code does not get this
+  // step's success. It is handled before the code sees the step's failure. The undo of an ask or a child is
   // sent only if that step has succeeded, however late. That of a local step or an activity is sent unless the step is known to
   // have had no effect, so it must check that there is something to undo.
   template <class Message, class Fill = detail::no_fields>
@@ -226,6 +227,12 @@ public:
     detail::set_undo(
         *wait_, {{.kind = workflows::step_kind::on_failure, .name = wait_->spec.name, .digest = bound.digest},
                  std::move(bound.function)});
+    return *this;
+  }
+  // The code finds out by itself whether this step has had its effect. It then sees a failure or a timeout at once, and the
+  // undo runs only if the run fails or is cancelled.
+  step reconciles() const {
+    wait_->spec_for_option("reconciles").reconciles = true;
     return *this;
   }
   // Returns what `co_await` gives: a `step_result<T>` for a struct. The step must have ended.

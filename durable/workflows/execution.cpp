@@ -100,7 +100,9 @@ void execution::replay(const body& code, std::vector<history_entry> history, std
   ready_.push_back({root_, true});
   run_ready();
   const auto ends_open_step = [this](const history_entry& entry) {
-    return entry.is_delivery() && open_.contains(entry.step);
+    // Code without a step `on_cancel` gets its cancellation as the end of step 0.
+    return entry.is_delivery() &&
+           (entry.step == 0 ? cancel_step_ == 0 && !cancelled_root_ : open_.contains(entry.step));
   };
   for (;;) {
     // An exception stops the run before the next event.
@@ -234,7 +236,8 @@ void execution::run_until_waiting() {
       }
       run_next();
       if (is_over()) check_end();
-      if (continuation_) unwind();
+      if (continuation_) destroy_frames(root_);
+      if (is_over() && !root_->thrown_ && std::exchange(unwinds_, false)) destroy_frames(cancelled_root_);
     }
   });
   is_running_ = false;
@@ -243,13 +246,15 @@ void execution::run_until_waiting() {
     stop("its clean-up code awaits a step that the cancellation has withdrawn");
 }
 
-// The coroutines that wait for the one that continues as new never resume, but their destructors may send.
-void execution::unwind() {
+// Coroutines never resume after a continuation or a cancellation, but their destructors may send.
+void execution::destroy_frames(std::shared_ptr<wait>& root) {
   const auto oversight_count = oversight_scope::count();
   ready_.clear();
-  unowned_.clear();
-  if (!root_->has_ended())
-    std::exchange(root_, std::make_shared<step_wait>(step_spec{step_kind::sleep})).reset();
+  std::map<std::uint64_t, std::shared_ptr<wait>, std::greater<>> losers;
+  for (const auto& [which, number] : std::exchange(unowned_, {})) losers.emplace(number, which);
+  for (auto& [number, which] : losers) which.reset();
+  if (!root->has_ended())
+    std::exchange(root, std::make_shared<step_wait>(step_spec{step_kind::sleep})).reset();
   oversight_scope::excuse_since(oversight_count);
 }
 
@@ -275,6 +280,7 @@ void execution::start_cleanup(std::string reason) {
   for (const auto& weak : cleanups_) {
     if (auto code = weak.lock()) parts.push_back(std::move(code));
   }
+  unwinds_ = std::ranges::any_of(open_, [](const auto& one) { return one.second->spec.unwinds; });
   open_.clear();
   unpaired_.clear();
   conditions_.clear();
@@ -383,7 +389,7 @@ void execution::resume(wait& which) {
 }
 
 void execution::keep_running(const std::shared_ptr<wait>& which) {
-  if (!which->has_ended()) unowned_.insert(which);
+  if (!which->has_ended()) unowned_.emplace(which, ++loser_count_);
 }
 
 std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
@@ -393,6 +399,8 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
   spec.due = keeps_deadline() && spec.until == 0 ? step->due_.value_or(present() + spec.limit.count()) : 0;
   spec.due_on_clock = 0;
   spec.has_undo = step->undo != nullptr;
+  // Nothing tells whether a frame has a destructor that takes a step.
+  spec.unwinds = true;
   if (spec.kind == step_kind::signal) check_not_handled(*step);
   const auto* const recorded = start_step(spec, step->line);
   if (has_stopped() || (recorded == nullptr && is_cancellation(next_))) return 0;
@@ -403,6 +411,8 @@ std::uint32_t execution::open(std::shared_ptr<step_wait> step) {
     spec.until = recorded->spec.until;
     spec.due = recorded->spec.due;
     spec.due_on_clock = recorded->spec.due_on_clock;
+    spec.rank = recorded->spec.rank;
+    spec.unwinds = recorded->spec.unwinds;
     if (step->function) spec.call_id = recorded->spec.call_id;
   }
   if (step->function) {

@@ -194,7 +194,8 @@ private:
   void run_until_waiting();
   void run_next();
   void end_step(std::uint32_t step, step_outcome outcome);
-  void unwind();
+  // Destroys the losers of races, the last first, and then the frames of the wait. Their destructors may take steps.
+  void destroy_frames(std::shared_ptr<wait>& root);
   void add_function(const std::string& name, function_ptr function);
   void start_undo(step_wait& of);
   // Returns the recorded entry, or null if the step is new or has stopped the run.
@@ -288,11 +289,14 @@ private:
   bool is_running_ = false, is_in_run_once_ = false, is_in_condition_ = false, resumes_losers_ = false;
   bool is_in_order_ = false;  // The last event has a `since`.
   bool is_destroying_losers_ = false;
+  bool unwinds_ = false;  // The frames of the cancelled code end after its clean-up code.
   std::map<std::uint32_t, std::shared_ptr<step_wait>> open_;
   std::deque<task> ready_;
   std::shared_ptr<wait> root_;
-  std::shared_ptr<wait> cancelled_root_;     // the clean-up code uses the variables in its frames
-  std::set<std::shared_ptr<wait>> unowned_;  // the losers of races, which the code may have dropped
+  std::shared_ptr<wait> cancelled_root_;  // the clean-up code uses the variables in its frames
+  // These losers of races may have been dropped by the code. Their numbers give the order in which they have lost.
+  std::map<std::shared_ptr<wait>, std::uint64_t> unowned_;
+  std::uint64_t loser_count_ = 0;
 };
 
 }  // namespace posthorn::workflows

@@ -56,6 +56,7 @@ json::object exported_entry(const history_entry& entry) {
     set("handled", entry.outcome.is_handled);
     set("closing", entry.is_closing);
     set("hidden", entry.is_hidden());
+    set("held", entry.is_held);
     set("since", entry.since);
   } else if (entry.what == history_entry::event::started) {
     out["kind"] = json_of_text(traits_of(spec.kind).name);
@@ -67,6 +68,8 @@ json::object exported_entry(const history_entry& entry) {
     set("digest", spec.digest);
     set("release", spec.release);
     set("revision", spec.revision);
+    set("rules", std::uint32_t{spec.rules});
+    set("unwinds", spec.unwinds);
     set("function", spec.function_step);
     set("undoes", spec.undoes);
     set("answers", spec.answers);
@@ -167,6 +170,8 @@ step_spec imported_spec(const export_fields& from) {
   out.digest = from.count("digest");
   out.release = from.count("release");
   out.revision = static_cast<std::uint16_t>(from.number("revision", UINT16_MAX));
+  out.rules = static_cast<std::uint8_t>(from.number("rules", UINT8_MAX));
+  out.unwinds = from.flag("unwinds");
   out.function_step = from.count("function");
   out.undoes = from.count("undoes");
   out.answers = from.count("answers");
@@ -192,6 +197,7 @@ history_entry imported_entry(const export_fields& from) {
     out.outcome.is_repeat = from.flag("repeat");
     out.outcome.is_handled = from.flag("handled");
     out.is_closing = from.flag("closing");
+    out.is_held = from.flag("held");
   }
   set_user_of_entry(out, from.text("user"));
   return out;
@@ -202,10 +208,10 @@ void check_order_of_entries(std::span<const history_entry> entries) {
     throw invalid_export{"a history must start with its input"};
   std::uint32_t step_count = 0;
   for (const auto& entry : entries.subspan(1)) {
-    const bool fits =
-        entry.what == history_entry::event::started
-            ? entry.step == ++step_count
-            : entry.what != history_entry::event::begun && entry.step != 0 && entry.step <= step_count;
+    const bool fits = entry.what == history_entry::event::started
+                          ? entry.step == ++step_count
+                          : entry.what != history_entry::event::begun &&
+                                (entry.step != 0 || entry.is_delivery()) && entry.step <= step_count;
     if (!fits) throw invalid_export{"an entry of step " + std::to_string(entry.step) + " is out of order"};
   }
 }

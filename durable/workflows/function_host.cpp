@@ -95,8 +95,8 @@ void function_host::park(function_call& call, sequence at) {
 void function_host::begin_turn(raw_turn& turn, run_history& history) {
   now_ = {.turn = &turn, .history = &history};
   const auto& run = history.record;
-  const bool compensates =
-      run.state == run_state::compensating && history.closing.empty() && run.undo_count != 0;
+  const bool compensates = run.state == run_state::compensating && history.closing.empty() &&
+                           history.undoing.empty() && run.undo_count != 0;
   if (shared_ && (shared_->nonce != run.nonce || shared_->is_for_compensations != compensates))
     shared_.reset();
   if (!shared_ && compensates && run.undo_count >= sharing_min) share_history(/*is_for_compensations=*/true);

@@ -19,7 +19,7 @@ std::optional<quiet_run> quiet_run::of(std::span<const std::byte> state, const s
                      run.begins_at == 0 && kept->fits(run) && !code.has_ended() && !code.continuation();
   const auto arrival = clock.arrival();
   if (!waits || arrival == 0 ||
-      run.signal_count + run.update_count + run.closing_count + run.unsent_count != 0)
+      run.signal_count + run.update_count + run.closing_count + run.unsent_count + run.undoing_count != 0)
     return std::nullopt;
   // This saves a run with thousands of open steps from visiting them for each message.
   if (kept->first_deadline < arrival) {
@@ -43,17 +43,20 @@ std::optional<history_entry> quiet_run::event_of_reply(const actor_kind& kind, c
   if (open == nullptr || open->kind == step_kind::on_cancel || id.what != step_id::role::reply ||
       type == requests::due_type || type == requests::heartbeat_type || type == requests::write_type)
     return std::nullopt;
-  return end_event(run_, id.step, outcome_of_reply(kind, reply, *open), now_, arrival_);
+  auto how = outcome_of_reply(kind, reply, *open);
+  // The step may have to be undone first.
+  if (how.end != step_end::done && open->has_undo) return std::nullopt;
+  return end_event(run_, id.step, std::move(how), now_, arrival_);
 }
 
 std::optional<history_entry> quiet_run::event_of_message(step_kind read_by, value message) const {
-  std::uint32_t oldest = 0;
+  message_reader reader;
   code_.each_open([&](std::uint32_t step, const step_spec& spec) {
-    if (oldest == 0 && spec.kind == read_by && spec.result_type == message.type) oldest = step;
+    if (spec.kind == read_by && spec.result_type == message.type) reader.consider(step, spec);
   });
-  if (oldest == 0 || run_.unanswered_count >= run_driver::updates_max) return std::nullopt;
-  return end_event(run_, oldest, {step_end::done, std::make_shared<const value>(std::move(message))}, now_,
-                   arrival_);
+  if (reader.step == 0 || run_.unanswered_count >= run_driver::updates_max) return std::nullopt;
+  return end_event(run_, reader.step, {step_end::done, std::make_shared<const value>(std::move(message))},
+                   now_, arrival_);
 }
 
 history_entry quiet_run::event_of_result(std::uint32_t step, value_ptr result) const {

@@ -2,7 +2,7 @@
 // when it admits the message, and needs only the turn that applies the answer.
 //
 // A run is *quiet* if its code is in memory and waits, and nothing counts before the message: no kept signal or update, no
-// deadline, and no closing or unsent step. In any other run, only a turn can tell.
+// deadline, and no closing, unsent or held step. In any other run, only a turn can tell.
 //
 // This value writes nothing. The turn makes each event again, and takes an answer only if that is for the same event.
 //

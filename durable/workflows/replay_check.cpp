@@ -26,7 +26,7 @@ result<void> check_imported_values(const std::vector<history_entry>& entries) {
       const auto& spec = *steps.emplace_back(&entry.spec);
       if (spec.kind == step_kind::run || spec.kind == step_kind::version)
         is_valid = spec.input && (spec.input->type == 0 || is_message(spec.input));
-    } else if (entry.what == history_entry::event::ended) {
+    } else if (entry.what == history_entry::event::ended && entry.step != 0) {
       const auto& spec = *steps.at(entry.step - 1);
       const auto& result = entry.outcome.result;
       const bool needs_result = entry.outcome.end == step_end::done && spec.result_type != 0;

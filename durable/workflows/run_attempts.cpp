@@ -64,11 +64,15 @@ void run_attempts::on_attempt(const step_id& of) {
     // A turn that is parked stores nothing, so another message waits for the attempt.
     if (call.attempts.state.is_running() || call.attempts.is_due()) return steps_.ask_for_attempt(step);
   }
+  if (const auto undo = is_current() ? run_undos{*this}.find_undo(step) : std::nullopt) {
+    auto outcome = next_attempt(step, undo->spec, nullptr);
+    return outcome ? ending_.end_early_undo(*undo, std::move(*outcome)) : void();
+  }
   if (is_current() && run_.state == run_state::running && !history_.closing.find(step)) {
     if (must_queue_result(call)) return steps_.ask_for_attempt(step);
     bool was_open = false;
     driver_.with_execution_for_outcome([&, entry_count = run_.entry_count](run_code& code) {
-      const auto* const spec = code.find_open(step);
+      const auto* const spec = driver_.find_running(code, step);
       was_open = spec != nullptr && spec->is_function();
       if (!was_open) return;
       // An earlier event or changed code has added to the history, and a turn that is parked would lose that.

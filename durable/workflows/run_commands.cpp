@@ -71,11 +71,11 @@ void run_commands::on_cancel(const std::string& reason) {
 }
 
 bool run_commands::must_defer_cancellation() {
-  if (run_.state != run_state::running || !stop_reason(turn_).empty()) return false;
+  if (run_.state != run_state::running || run_.is_finishing || !stop_reason(turn_).empty()) return false;
   // The code has had no turn in which to register its clean-up again.
   if (run_.entry_count == 1) return history_.has_continued();
   const auto entries = history_.read();
-  if (open_cancel_step(entries) == 0) return false;
+  if (open_cancel_step(entries) == 0 && !wants_unwinding(entries)) return false;
   if (host_ != nullptr && host_->is_behind()) return true;
   return std::ranges::any_of(states_of(entries), [this](const step_state& step) {
     const auto& spec = step.start->spec;
@@ -111,8 +111,21 @@ void run_commands::begin_cancellation(const std::string& why) {
   run_.restart = run_restart::none;
   run_.failure = why;
   const auto entries = history_.read();
-  if (open_cancel_step(entries) == 0) return ending_.fail(why);
+  const bool unwinds = !run_.is_finishing && wants_unwinding(entries);
+  if (open_cancel_step(entries) == 0 && !unwinds) return ending_.fail(why);
   if (is_stopped) return skip_cleanup();
+  // Most code has no destructor that takes a step, and code in the node can show that at once.
+  if (unwinds && host_ == nullptr) {
+    auto cancelled = entries;
+    cancelled.push_back(cancellation_event(0, why, turn_.now()));
+    try {
+      const auto probe = make_code(/*is_probe=*/true);
+      if (probe->try_replay(std::move(cancelled), turn_.now()) && probe->take_new_entries().empty())
+        return ending_.fail(why);
+    } catch (const run_stopped&) {
+      return skip_cleanup();
+    }
+  }
   run_.state = run_state::compensating;
   run_.cleanup = run_cleanup::waiting;
   callers_.fail_updates();
@@ -135,7 +148,9 @@ void run_commands::on_terminate(const std::string& reason) {
   run_.failure = run_.failure.empty() ? "the run was terminated"
                                       : joined_reason(run_.failure, "; then it was terminated");
   if (!reason.empty()) run_.failure = joined_reason(run_.failure, ": " + reason);
+  run_.stop_finishing();
   steps_.withdraw_all(history_.read());
+  run_undos{*this}.drop_all();
   history_.clear_undo();
   ending_.note_unresolved();
   ending_.end(run_state::terminated);
@@ -153,7 +168,10 @@ void run_commands::on_skip(std::uint32_t step) {
   const auto found = std::ranges::find_if(steps, [&](const step_state& one) {
     if ((step != 0 && one.start->step != step) || one.start->spec.kind == step_kind::on_cancel) return false;
     if (one.is_failed_compensation()) return step != 0 || run_.has_ended();
-    if (may_need_undo(one)) return run_.has_ended() && (step != 0 || !run_.has_failed_compensation);
+    if (one.is_failed_undo()) return run_.state == run_state::running || run_.state == run_state::completed;
+    if (history_.undoing.find(one.start->step)) return one.is_closing() || one.is_undo_running();
+    if (may_need_undo(one))
+      return (run_.has_ended() || run_.is_finishing) && (step != 0 || !run_.has_failed_compensation);
     return run_.state == run_state::compensating && (one.is_open() || one.is_closing());
   });
   if (found == steps.end()) {
@@ -163,8 +181,15 @@ void run_commands::on_skip(std::uint32_t step) {
         "is in doubt");
   }
   const auto& start = *found->start;
+  run_undos undos{*this};
+  if (const auto undo = undos.find_undo(start.step)) {
+    if (undo->spec.is_function()) leave_code();
+    turn_.count(run_event::compensation_skipped);
+    return ending_.end_early_undo(*undo, {step_end::skipped});
+  }
   if (found->is_closing()) {
     steps_.close(start, {step_end::unknown, nullptr, "an operator has ended the wait for it"});
+    undos.go_on(start.step);
   } else if (found->is_open()) {
     if (start.spec.is_function()) leave_code();
     steps_.end({history_entry::event::ended, start.step, turn_.now(), start.spec, {step_end::skipped}});
@@ -176,7 +201,7 @@ void run_commands::on_skip(std::uint32_t step) {
     ending_.note_unresolved();
     turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
   } else if (!found->is_failed_compensation()) {
-    ending_.compensate_next();
+    ending_.after_early_undos();
   }
   history_.save();
 }
@@ -190,9 +215,11 @@ void run_commands::on_retry() {
   const auto entries = history_.read();
   if (!run_.lost_steps.empty()) {
     const auto steps = states_of(entries);
-    for (const auto step : std::exchange(run_.lost_steps, {})) steps_.send_again(*steps.at(step - 1).start);
+    for (const auto step : std::exchange(run_.lost_steps, {}))
+      steps_.send_again(run_undos{*this}.find_undo(step).value_or(*steps.at(step - 1).start));
     return history_.save();
   }
+  if (ending_.retry_early_undos()) return history_.save();
   const bool owes_undo = std::ranges::any_of(states_of(entries), &step_state::is_failed_compensation);
   if (run_.state != run_state::failed && !(run_.state == run_state::cancelled && owes_undo))
     return refuse("the run is " + std::string{to_string(run_.state)} +
@@ -231,7 +258,7 @@ void run_commands::on_reset(std::uint32_t step, const std::string& token) {
 
 std::string run_commands::why_no_reset(const std::vector<history_entry>& entries, std::uint32_t step) const {
   if (entries.empty() || !entries.front().spec.input) return "the run has not started, and cannot be reset";
-  if (run_.has_failed_compensation)
+  if (run_.has_failed_compensation || (run_.is_undo_stuck && !run_.has_ended()))
     return "the run cannot be reset: first retry or skip its failed compensation";
   if (const auto why = ending_.undo_in_doubt(); !why.empty()) return "the run cannot be reset yet: " + why;
   if (run_.state == run_state::compensating || run_.is_cleaning_up() || run_.is_cancellation_deferred())
@@ -249,6 +276,7 @@ void run_commands::begin_reset(const std::vector<history_entry>& entries) {
   turn_.count(run_event::reset);
   turn_.cancel_reminder(run_reminder);
   ++run_.resets;
+  run_.stop_finishing();
   run_.state = run_state::compensating;
   run_.restart = run_restart::reset;
   run_.is_cancelled = false;

@@ -2,6 +2,8 @@
 
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/node_context.hpp"
 #include "durable/outputs/turn_outputs.hpp"
 #include "durable/turns/message_handler.hpp"
 #include "durable/workflows/run_events.hpp"
@@ -11,6 +13,7 @@
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 namespace posthorn::workflows {
@@ -48,7 +51,9 @@ bool run_driver::end_step(std::uint32_t step, const std::function<bool(const ste
   if (is_due && horizon_ != 0) ++horizon_;
   bool was_open = false;
   const auto work = [&](run_code& code) {
-    const auto* const open = code.find_open(step);
+    was_open = is_due && release_held(code, step);
+    if (was_open) return;
+    const auto* const open = find_running(code, step);
     was_open = open != nullptr;
     if (!was_open || open->kind == step_kind::on_cancel || !may_end(*open)) return advance(code);
     if (is_due) return on_due(code, step);
@@ -57,6 +62,19 @@ bool run_driver::end_step(std::uint32_t step, const std::function<bool(const ste
   };
   use_execution(work, /*is_new=*/false, /*catches_up=*/!is_due);
   return was_open;
+}
+
+const step_spec* run_driver::find_running(run_code& code, std::uint32_t step) const {
+  return history_.undoing.find(step) ? nullptr : code.find_open(step);
+}
+
+bool run_driver::release_held(run_code& code, std::uint32_t step) {
+  if (!history_.undoing.find(step) || code.find_open(step) == nullptr || history_.closing.find(step) ||
+      history_.undoing.find(step + 1))
+    return false;
+  const auto entries = history_.read();
+  deliver(code, step, states_of(entries).at(step - 1).end->outcome, 0);
+  return true;
 }
 
 void run_driver::with_execution_for_outcome(const std::function<void(run_code&)>& work) {
@@ -68,6 +86,10 @@ void run_driver::deliver(run_code& code, std::uint32_t step, step_outcome how, s
 }
 
 void run_driver::use_execution(const std::function<void(run_code&)>& work, bool is_new, bool catches_up) {
+  if (run_.is_finishing) {
+    finish();
+    return history_.save();
+  }
   auto& memory = turn_.memory();
   if (!memory) memory = std::make_shared<kept_execution>();
   const auto kept = std::static_pointer_cast<kept_execution>(memory);
@@ -81,7 +103,9 @@ void run_driver::use_execution(const std::function<void(run_code&)>& work, bool 
   const auto nonce = run_.nonce;
   const auto entry_count = run_.entry_count;
   const auto first_deadline = first_deadline_ = replays ? 0 : kept->first_deadline;
-  const auto goes_on = [&] { return run_.state == run_state::running && run_.nonce == nonce; };
+  const auto goes_on = [&] {
+    return run_.state == run_state::running && run_.nonce == nonce && !run_.is_finishing;
+  };
   bool has_taken_message = is_new, has_checkpoint = false;
   // A replay that has added nothing need not be repeated when the turn runs again.
   const auto keep_checkpoint = [&] {
@@ -166,13 +190,31 @@ void run_driver::advance(run_code& code, unsigned events_max) {
   const bool has_failed = ending && ending->end != step_end::done;
   if (run_.is_cleaning_up()) return ending_.end_cleanup(has_failed ? "failed: " + ending->reason : "");
   if (has_failed) return ending_.fail(ending->reason);
-  if (code.open_count() != 0) steps_.withdraw_all(history_.read());
+  if (code.open_count() != 0 || run_.had_unknown_outcome) {
+    const auto entries = history_.read();
+    if (code.open_count() != 0) steps_.withdraw_all(entries);
+    if (std::ranges::any_of(entries, [](const auto& one) { return one.spec.is_undone_early; }))
+      undos_.undo_unkept();
+  }
   return_signals(code.unread_signals());
   if (ending) {
     run_.result = ending->result;
-    return ending_.end(run_state::completed);
+  } else {
+    run_.next_input = code.continuation();
   }
-  continue_as_new(code.continuation());
+  run_.is_finishing = true;
+  finish();
+}
+
+void run_driver::finish() {
+  if (!history_.undoing.empty()) return;
+  if (run_.next_input && (run_.had_unknown_outcome || run_.is_undo_stuck)) {
+    ending_.note_unresolved();
+    if (run_.is_undo_stuck) return;
+  }
+  run_.is_finishing = false;
+  if (!run_.next_input) return ending_.end(run_state::completed);
+  continue_as_new(std::exchange(run_.next_input, nullptr));
 }
 
 void run_driver::take_attributes(run_code& code) {
@@ -189,9 +231,13 @@ void run_driver::carry_out(run_code& code, std::vector<history_entry> entries) {
     if (entry.what == history_entry::event::ended && !entry.is_delivery()) ended.insert(entry.step);
   }
   const bool ends_run = code.has_ended() && !code.has_stopped();
+  const bool is_upgraded = is_upgraded_everywhere(turn_.context().node.schema);
+  bool has_unkept = false;
+  std::uint32_t rank = 0;
   for (auto& entry : entries) {
     if (!entry.note.empty()) dead_letter_if_skipped(turn_, history_, entry);
     if (entry.what == history_entry::event::ended) {
+      has_unkept = has_unkept || (entry.spec.has_undo && !entry.is_delivery());
       steps_.end(std::move(entry));
       continue;
     }
@@ -200,6 +246,14 @@ void run_driver::carry_out(run_code& code, std::vector<history_entry> entries) {
       continue;
     }
     if (entry.spec.kind == step_kind::write) write_output(entry);
+    // Waits that begin between the same two events share a rank, so that they get their messages in order.
+    if (is_upgraded && reads_inbox(entry.spec.kind)) {
+      if (rank == 0) rank = entry.step;
+      entry.spec.rank = rank;
+    }
+    entry.spec.unwinds = entry.spec.unwinds && is_upgraded;
+    entry.spec.is_undone_early =
+        is_upgraded && entry.spec.has_undo && !entry.spec.reconciles && !run_.is_cleaning_up();
     const auto time_of_code = entry.at;
     steps_.address(entry);
     // The code has computed a deadline from this time, and a replay must compute the same.
@@ -210,6 +264,7 @@ void run_driver::carry_out(run_code& code, std::vector<history_entry> entries) {
       open->receiver = entry.spec.receiver;
       open->call_id = entry.spec.is_function() ? entry.spec.call_id : open->call_id;
       open->due_on_clock = entry.spec.due_on_clock;
+      open->rank = entry.spec.rank;
       first_deadline_ = std::min(first_deadline_, clock_.deadline_of(*open));
     }
     // A call or a child that is withdrawn in the turn of its start is never sent, because a retry could not repeat it safely.
@@ -219,6 +274,7 @@ void run_driver::carry_out(run_code& code, std::vector<history_entry> entries) {
       steps_.send(entry);
     }
   }
+  if (has_unkept) undos_.undo_unkept();
 }
 
 void run_driver::write_output(history_entry& start) {
@@ -262,10 +318,12 @@ run_driver::waiting_event run_driver::next_event(const run_code& code) {
 run_driver::waiting_event run_driver::next_message(const run_code& code) {
   waiting_event out;
   if (run_.signal_count + run_.update_count == 0) return out;
-  // If several steps wait for the same type, the oldest gets the message.
-  std::set<std::pair<step_kind, std::uint64_t>> seen;
+  std::map<std::pair<step_kind, std::uint64_t>, message_reader> readers;
   code.each_open([&](std::uint32_t step, const step_spec& spec) {
-    if (!reads_inbox(spec.kind) || !seen.emplace(spec.kind, spec.result_type).second) return;
+    if (reads_inbox(spec.kind)) readers[{spec.kind, spec.result_type}].consider(step, spec);
+  });
+  code.each_open([&](std::uint32_t step, const step_spec& spec) {
+    if (!reads_inbox(spec.kind) || readers.at({spec.kind, spec.result_type}).step != step) return;
     if (out.step != 0 && has_defect("signals_by_step")) return;
     auto first = history_.inbox_of(spec.kind).first_of(spec.result_type);
     if (first.content && (out.step == 0 || first.precedes(out.message)))
@@ -281,7 +339,7 @@ run_driver::waiting_event run_driver::next_deadline(const run_code& code) {
   code.each_open([&](std::uint32_t step, const step_spec& spec) {
     auto time = has_defect("deadlines_by_reminder") ? INT64_MAX : clock_.deadline_of(spec);
     if (step == due_step_) time = std::min(time, horizon_ - 1);
-    if (time < out.time) out = {step, time};
+    if (time < out.time && !history_.undoing.find(step)) out = {step, time};
   });
   first_deadline_ = out.time;
   return out.time < horizon_ ? out : waiting_event{};
@@ -297,6 +355,9 @@ bool run_driver::try_deliver(run_code& code, waiting_event event) {
 }
 
 bool run_driver::try_deliver(run_code& code, std::uint32_t step, step_outcome how, std::int64_t since) {
+  // Code that has ended does not get a success either.
+  const bool is_kept = how.end == step_end::done && !code.has_ended() && !code.continuation();
+  if (!is_kept && code.find_open(step)->has_undo && undos_.try_hold(step, how)) return true;
   return code.try_deliver(end_event(run_, step, std::move(how), event_time(), since));
 }
 
@@ -309,7 +370,7 @@ void run_driver::on_due(run_code& code, std::uint32_t step) {
   advance(code);
   due_step_ = 0;
   // Earlier events have used up this turn.
-  if (!is_waiting() && run_.state == run_state::running && code.find_open(step) != nullptr)
+  if (!is_waiting() && run_.state == run_state::running && find_running(code, step) != nullptr)
     turn_.post_step(turn_.correlation_id().value_or(""));
 }
 

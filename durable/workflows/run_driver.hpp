@@ -34,6 +34,8 @@ public:
   [[nodiscard]] bool end_step(std::uint32_t step, const std::function<bool(const step_spec&)>& may_end);
   // Calls `work` when the code has got the events that count before the turn's message.
   void with_execution_for_outcome(const std::function<void(run_code&)>& work);
+  // Returns null unless the step is open for the code, and has not ended for the run.
+  [[nodiscard]] const step_spec* find_running(run_code& code, std::uint32_t step) const;
   // Only such work calls it. `since` is 0 if the outcome counts from now.
   void deliver(run_code& code, std::uint32_t step, step_outcome how, std::int64_t since);
 
@@ -56,7 +58,11 @@ private:
   void write_output(history_entry& start);
   // Puts the signals that these steps have taken before those that wait.
   void return_signals(const std::set<std::uint32_t>& steps);
+  // Completes or continues a run whose code has ended, unless it still owes an undo.
+  void finish();
   void continue_as_new(value_ptr input);
+  // Gives the code the outcome that was held back. Returns false if the step's undo has not ended.
+  [[nodiscard]] bool release_held(run_code& code, std::uint32_t step);
 
   // Returns the kept message or the deadline that counts first among the open steps. The step is 0 if there is none.
   [[nodiscard]] waiting_event next_event(const run_code& code);
@@ -69,6 +75,7 @@ private:
 
   run_callers& callers_;
   run_ending& ending_;
+  run_undos undos_{*this};
   run_clock clock_{turn_};
   // The mailbox has no message from before this time, apart from the turn's own. So the deadlines before it have passed.
   std::int64_t horizon_ = clock_.arrival();

@@ -13,6 +13,17 @@ void check_size(const actor_kind& kind, const value& message);
                                             const step_spec& spec);
 [[nodiscard]] step_outcome outcome_at_deadline(const step_spec& spec);
 
+// Chooses the step that gets a message, from those that wait for its type. They come in the order of their numbers.
+struct message_reader {
+  std::uint32_t step = 0, rank = 0;
+
+  void consider(std::uint32_t number, const step_spec& spec) noexcept {
+    if (step != 0 && spec.rank <= rank) return;
+    step = number;
+    rank = spec.rank;
+  }
+};
+
 // `user` is the text of the user who has started the run, or empty.
 [[nodiscard]] history_entry begin_event(value_ptr input, std::string_view user, std::int64_t at);
 // `since` is 0 if the event counts from `at`.

@@ -182,6 +182,8 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setIsClosing(entry.is_closing);
     out.setResumesLosers(entry.resumes_losers);
     out.setIsUnfinished(entry.is_unfinished);
+    out.setIsHeld(entry.is_held);
+    if (entry.what == history_entry::event::late) out.setCallId(entry.spec.call_id);
     out.setDate(is_end ? entry.since : entry.spec.due);
     if (!entry.note.empty()) out.setNote(entry.note);
     if (is_end) return out.setEnd(static_cast<std::uint8_t>(entry.outcome.end));
@@ -193,6 +195,10 @@ std::vector<std::byte> encode_entry(const history_entry& entry) {
     out.setDigest(entry.spec.digest);
     out.setRelease(entry.spec.release);
     out.setRevision(entry.spec.revision);
+    out.setRank(entry.spec.rank);
+    out.setRules(entry.spec.rules);
+    out.setUnwinds(entry.spec.unwinds);
+    out.setIsUndoneEarly(entry.spec.is_undone_early);
     if (entry.spec.has_options()) encode_options(out.initOptions(), entry.spec);
     if (!entry.spec.receiver.empty()) out.setReceiver(entry.spec.receiver);
     if (!entry.spec.name.empty()) out.setName(entry.spec.name);
@@ -218,6 +224,8 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
     if (in.hasNote()) entry.note = text_string(in.getNote());
     if (is_end) {
       entry.since = in.getDate();
+      entry.is_held = in.getIsHeld();
+      entry.spec.call_id = in.getCallId();
       entry.outcome = {static_cast<step_end>(in.getEnd()),
                        std::move(carried),
                        text_string(in.getText()),
@@ -241,6 +249,10 @@ void decode_entries(const std::vector<std::byte>& bytes, std::vector<history_ent
       entry.spec.digest = in.getDigest();
       entry.spec.release = in.getRelease();
       entry.spec.revision = in.getRevision();
+      entry.spec.rank = in.getRank();
+      entry.spec.rules = in.getRules();
+      entry.spec.unwinds = in.getUnwinds();
+      entry.spec.is_undone_early = in.getIsUndoneEarly();
       if (in.hasServed()) decode_served(in.getServed(), entry.spec);
       if (in.hasOptions()) decode_options(in.getOptions(), entry.spec);
     }
@@ -257,7 +269,7 @@ void apply_notes(std::vector<history_entry>& entries) {
   if (notes.empty()) return;
   std::erase_if(entries, [](const auto& entry) { return entry.what == event::noted; });
   for (auto& entry : entries) {
-    if (entry.what != event::begun && !entry.is_delivery()) continue;
+    if (entry.what != event::begun && (!entry.is_delivery() || entry.step == 0)) continue;
     if (const auto found = notes.find(entry.step); found != notes.end())
       entry.note = std::move(found->second);
   }
@@ -303,8 +315,10 @@ run_state state_in(std::span<const std::byte> stored_record) {
 }
 
 bool has_failed_compensation(std::span<const std::byte> stored_record) {
-  return !stored_record.empty() &&
-         record_reader(stored_record).getRoot<stored::Run>().getHasFailedCompensation();
+  if (stored_record.empty()) return false;
+  auto reader = record_reader(stored_record);
+  const auto in = reader.getRoot<stored::Run>();
+  return in.getHasFailedCompensation() || in.getIsUndoStuck();
 }
 
 run_record record_in(std::span<const std::byte> stored_record) {
@@ -348,6 +362,9 @@ run_record record_in(std::span<const std::byte> stored_record) {
   record.key_state = in.getKeyState();
   record.last_since = in.getLastSince();
   record.had_unknown_outcome = in.getHadUnknownOutcome();
+  record.undoing_count = in.getUndoingCount();
+  record.is_finishing = in.getIsFinishing();
+  record.is_undo_stuck = in.getIsUndoStuck();
   decode_controls(in, record);
   return record;
 }
@@ -443,6 +460,7 @@ run_history::run_history(raw_turn& turn)
     : record{record_in(turn.state_bytes())},
       unsent{turn, "unsent", record.unsent_count},
       closing{turn, "closing", record.closing_count},
+      undoing{turn, "undoing", record.undoing_count},
       signals{turn, "signals", record.signal_count, record.last_signal},
       updates{turn, "updates", record.update_count, record.last_signal},
       turn_{turn} {}
@@ -490,6 +508,9 @@ void run_history::save() {
     out.setKeyState(record.key_state);
     out.setLastSince(record.last_since);
     out.setHadUnknownOutcome(record.had_unknown_outcome);
+    out.setUndoingCount(record.undoing_count);
+    out.setIsFinishing(record.is_finishing);
+    out.setIsUndoStuck(record.is_undo_stuck);
     encode_controls(out, record);
     encode_senders(out, record);
   }));
@@ -556,6 +577,8 @@ void run_history::append(const history_entry& entry) {
 }
 
 void run_history::clear() {
+  expects(undoing.empty(), "no early undo is lost with its history");
+  record.is_undo_stuck = false;
   if (record.chunk_count != 0) turn_.map_clear(history_map);
   // A run in the node has no release.
   if (!record.release.empty() || record.step_count != 0) turn_.map_clear(attempt_map);

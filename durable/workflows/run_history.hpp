@@ -29,6 +29,7 @@ enum class run_restart : std::uint8_t { none, resume, anew, reset };
 enum class run_cleanup : std::uint8_t { none, waiting, started, deferred };
 [[nodiscard]] std::string_view to_string(run_state state) noexcept;
 [[nodiscard]] run_state state_in(std::span<const std::byte> stored_record);
+// It also returns true for a run whose undo is stuck.
 [[nodiscard]] bool has_failed_compensation(std::span<const std::byte> stored_record);
 
 // The fields of `Run` in durable/workflow.capnp.
@@ -69,12 +70,19 @@ struct run_record {
   std::int64_t begins_at = 0;
   std::string traceparent{}, tracestate{};
   bool is_unheard = false;
+  std::uint32_t undoing_count = 0;
+  bool is_finishing = false, is_undo_stuck = false;
 
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
   [[nodiscard]] bool is_cleaning_up() const noexcept {
     return state == run_state::running && cleanup == run_cleanup::started;
   }
   [[nodiscard]] bool is_cancellation_deferred() const noexcept { return cleanup == run_cleanup::deferred; }
+  // Discards the result or the continuation of a run that waits for its early undos.
+  void stop_finishing() noexcept {
+    if (is_finishing) result = next_input = nullptr;
+    is_finishing = false;
+  }
   // Returns true if the code is running, or will be after the closing steps.
   [[nodiscard]] bool has_live_code() const noexcept {
     return state == run_state::running || restart == run_restart::reset || cleanup == run_cleanup::waiting;
@@ -183,6 +191,7 @@ public:
   run_record record;
   step_set unsent;   // The receiver of the first is missing or full, and the others wait behind it.
   step_set closing;  // These calls and children have ended for the code, but may still be running.
+  step_set undoing;  // run_undos.hpp describes it.
   run_inbox signals, updates;
 
 private:

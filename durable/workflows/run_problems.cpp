@@ -33,8 +33,8 @@ void find_run_problems(const node_context& node, std::vector<problem>& out) {
     const auto run = stored && *stored ? record_in((*stored)->state) : run_record{};
     const auto which = "the run " + in_quotes(name);
     if (what == problem_kind::compensation_failed) {
-      out.push_back({what, paths->front(), which + " is not fully undone: " + run.warning, run.ended_at,
-                     paths->size()});
+      out.push_back({what, paths->front(), which + " is not fully undone: " + run.warning,
+                     run.has_ended() ? run.ended_at : run.started_at, paths->size()});
     } else if (what == problem_kind::run_failed) {
       constexpr std::size_t reason_size_max = 300;
       out.push_back({what, paths->front(),

@@ -118,7 +118,12 @@ json::object shown_step(const actor_kind& kind, const step_state& step) {
   out["late_outcome"] = step.is_closing() ? json::value("pending") : json::value(nullptr);
   for (const auto* const entry : {step.end, step.late}) {
     if (entry == nullptr) continue;
-    const bool is_late = entry == step.late && step.end != nullptr;
+    if (entry == step.late && step.is_undo_running()) {
+      out["late_outcome"] = "pending";
+      continue;
+    }
+    const bool is_late =
+        entry == step.late && (step.end != nullptr || step.start->spec.kind == step_kind::on_failure);
     out[is_late ? "late_outcome" : "state"] =
         is_late && entry->outcome.end == step_end::withdrawn ? "ended" : to_string(entry->outcome.end);
     // A turn that waits for a worker fixes the time of its events before that of its starts.
@@ -176,7 +181,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   json::array steps, unread;
   for (auto at = after; at < last && at < all.size(); ++at) {
     auto step = shown_step(kind, all[at]);
-    if (run.is_cleaning_up() && all[at].end != nullptr && all[at].end->is_hidden())
+    if (run.is_cleaning_up() && all[at].end != nullptr && all[at].end->is_hidden() && !all[at].end->is_held)
       step["failure"] = run.failure;
     if (history.unsent.find(all[at].start->step)) {
       step["state"] = "waiting";
@@ -218,15 +223,19 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
     });
   }
   out["unread_signals"] = std::move(unread);
-  out["waits_for"] = first_steps(kind, all, awaited_max, [&run](const step_state& step) {
+  out["waits_for"] = first_steps(kind, all, awaited_max, [&](const step_state& step) {
     if (step.start->spec.kind == step_kind::on_cancel) return false;
+    if (history.undoing.find(step.start->step)) return step.is_closing() || step.is_undo_running();
     return step.is_open() || (run.state == run_state::compensating && step.is_closing());
   });
-  out["failed_compensations"] = first_steps(kind, all, listed_max, &step_state::is_failed_compensation);
+  out["failed_compensations"] = first_steps(kind, all, listed_max, [&run](const step_state& step) {
+    return step.is_failed_compensation() ||
+           (step.is_failed_undo() && (run.state == run_state::running || run.state == run_state::completed));
+  });
   out["unknown_outcomes"] = first_steps(kind, all, listed_max, &step_state::is_unknown);
   out["late_successes"] = first_steps(kind, all, listed_max, &step_state::is_late_success);
   out["input"] = shown_value(kind, entries.empty() ? nullptr : entries.front().spec.input);
-  out["result"] = shown_value(kind, run.result);
+  out["result"] = shown_value(kind, run.is_finishing ? nullptr : run.result);
   out["failure"] = text_or_null(run.failure);
   out["progress"] = shown_value(kind, run.progress);
   out["steps"] = std::move(steps);

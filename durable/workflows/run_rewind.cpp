@@ -112,11 +112,13 @@ void run_rewind::rewrite_history(std::vector<history_entry> entries) {
     return of.continuations == run_.continuations && (of.step > steps.size() || steps[of.step - 1].is_open());
   });
   for (auto& entry : entries) {
-    // Only a message that was never sent has a late entry without an outcome.
+    // Only an early undo, or a message that was never sent, has a late entry without an outcome.
     const auto* const step = entry.step == 0 ? nullptr : &steps.at(entry.step - 1);
-    const bool is_repeated =
-        step != nullptr && step->end == nullptr && (step->is_open() || step->late != nullptr);
+    const bool is_repeated = step != nullptr && step->end == nullptr &&
+                             step->start->spec.kind != step_kind::on_failure &&
+                             (step->is_open() || step->late != nullptr);
     if (is_repeated && entry.what == history_entry::event::late) continue;
+    if (step != nullptr && step->is_failed_undo()) run_.is_undo_stuck = true;
     // An earlier attempt with this key may have had its effect, so the step must never count as not started.
     if (is_repeated) entry.spec.is_repeat = entry.spec.call_id != 0;
     if (is_repeated && entry.spec.is_repeat && entry.spec.is_function())

@@ -201,6 +201,13 @@ void run_steps::resend() {
 
 void run_steps::end(history_entry entry) {
   if (omitted_.erase(entry.step) != 0) return history_.append(entry);
+  // The step was held, so it has ended before for all but the code.
+  if (const auto held = history_.undoing.find(entry.step)) {
+    entry.is_closing = held->is_closing;
+    if (!history_.closing.find(entry.step) && !history_.undoing.find(entry.step + 1))
+      history_.undoing.erase(entry.step);
+    return history_.append(entry);
+  }
   const auto& spec = entry.spec;
   const auto how = entry.outcome.end;
   if (spec.kind == step_kind::call || spec.kind == step_kind::function || spec.kind == step_kind::compensate)
@@ -288,7 +295,7 @@ void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool kee
   for (const auto& step : states_of(entries)) {
     if (keeps_cleanup && step.start->spec.kind == step_kind::on_cancel) continue;
     const auto number = step.start->step;
-    if (step.is_open()) {
+    if (step.is_open() || step.is_held) {
       end({history_entry::event::ended,
            number,
            turn_.now(),
@@ -296,7 +303,7 @@ void run_steps::withdraw_all(const std::vector<history_entry>& entries, bool kee
            {step_end::withdrawn, nullptr, std::string{run_ended_reason}}});
     } else if (step.is_closing_success()) {
       cancel_earlier_attempts(*step.start);
-    } else if (history_.unsent.erase(number)) {
+    } else if (!history_.undoing.find(number) && history_.unsent.erase(number)) {
       history_.append({history_entry::event::late,
                        number,
                        turn_.now(),

@@ -41,6 +41,7 @@ private:
   void on_late_reply(const history_entry& closing, bool is_overdue);
 
   run_callers callers_{*this};
+  run_undos undos_{*this};
   run_rewind rewind_{*this, [this] { driver_.start_code(); }};
   run_ending ending_{*this, callers_, rewind_};
   run_driver driver_{*this, callers_, ending_};
@@ -120,6 +121,10 @@ void run_turn::on_reply() {
   if (id.what == role::attempt) return attempts_.on_attempt(id);
   if (id.nonce != run_.nonce) return;
   if (run_.begins_at != 0) return step == 0 && !is_reply_only ? start_.end_delay() : void();
+  if (const auto undo = undos_.find_undo(step)) {
+    if (is_reply_only) return;
+    return ending_.end_early_undo(*undo, outcome_of_reply(turn_.context().kind, turn_.message(), undo->spec));
+  }
   if (run_.state == run_state::running && !is_overdue && !history_.closing.find(step)) {
     const bool was_open = driver_.end_step(step, may_end);
     // Otherwise, an earlier event or changed code may have ended the step in this turn.
@@ -127,21 +132,28 @@ void run_turn::on_reply() {
   }
   if (const auto closing = history_.closing.find(step))
     return may_end(closing->spec) ? on_late_reply(*closing, is_overdue) : void();
-  if (is_reply_only) return;
-  if (run_.has_ended() && step == 0) return ending_.forget_if_due();
-  if (run_.state == run_state::compensating && history_.closing.empty() && step == run_.step_count)
+  if (!is_reply_only && run_.has_ended() && step == 0) return ending_.forget_if_due();
+  if (!is_reply_only && run_.state == run_state::compensating && history_.closing.empty() &&
+      history_.undoing.empty() && step == run_.step_count)
     return ending_.end_compensation(
         outcome_of_reply(turn_.context().kind, turn_.message(), {step_kind::compensate}));
-  if ((host_ != nullptr || run_.had_unknown_outcome) && step != 0) ending_.on_reply_after_unknown(step);
+  if ((host_ != nullptr || run_.had_unknown_outcome) && step != 0)
+    ending_.on_reply_after_unknown(step, may_end);
 }
 
 void run_turn::on_resend() {
   const auto first = history_.unsent.first_after(0);
   if (!first) return;
+  const bool has_early_undos = !history_.undoing.empty();
+  const bool was_running = run_.state == run_state::running;
   steps_.resend();
+  if (has_early_undos) {
+    undos_.end_sent_undos();
+    ending_.after_early_undos();
+  }
   history_.save();
-  if (run_.state == run_state::running) return driver_.resume();
-  if (!steps_.gets_reply(first->spec)) ending_.end_compensation({});
+  if (was_running) return driver_.resume();
+  if (!has_early_undos && !steps_.gets_reply(first->spec)) ending_.end_compensation({});
 }
 
 void run_turn::on_late_reply(const history_entry& closing, bool is_overdue) {

@@ -13,7 +13,7 @@
 //   run_start, run_commands, run_attempts   a start, an operator's command, the record of a function
 //   run_driver                              events go to the code, and its new steps are carried out
 //   run_ending                              compensations and the end
-//   run_rewind, run_callers                 a new history after a retry or a reset; replies
+//   run_undos, run_rewind, run_callers      early undos; a new history after a retry or a reset; replies
 //
 // Threads   the handler's.
 // Errors    `turn_error` fails the turn, and `run_stopped` keeps its message.

@@ -28,8 +28,9 @@ public:
     const auto steps = states_of(entries);
     std::size_t next = leading_number(after);
     for (std::size_t count = 0; next < steps.size() && count < wait_checker::page_size; ++next) {
-      if (!is_awaited(steps[next])) continue;
-      check(steps[next], is_torn);
+      const auto step = with_early_undo(steps[next]);
+      if (!is_awaited(step)) continue;
+      check(step, is_torn);
       ++count;
     }
     history_.save();
@@ -42,7 +43,7 @@ public:
     const auto number = id.step;
     if (state == request_state::present && !history_.closing.find(number)) return;
     const auto entries = history_.read();
-    const auto step = states_of(entries).at(number - 1);
+    const auto step = with_early_undo(states_of(entries).at(number - 1));
     if (!is_awaited(step)) return;
     const auto& start = *step.start;
     if (start.spec.kind == step_kind::child && state == request_state::ended) {
@@ -70,6 +71,12 @@ private:
 
   [[nodiscard]] std::string ticket_of(std::uint32_t step) const {
     return steps_.correlation_of(step, step_id::role::attempt);
+  }
+
+  // An early undo takes the place of its step `on_failure`. The result is valid until the next call.
+  [[nodiscard]] step_state with_early_undo(const step_state& step) {
+    undo_ = step.is_undo_running() ? history_.undoing.find(step.start->step) : std::nullopt;
+    return undo_ ? step_state{&*undo_} : step;
   }
 
   // Other closing steps end by a reminder.
@@ -133,13 +140,14 @@ private:
   raw_turn& turn_;
   run_history history_;
   run_steps steps_{turn_, history_};
+  std::optional<history_entry> undo_;
 };
 
 class run_waits final : public wait_checker {
 public:
   [[nodiscard]] bool may_wait(std::span<const std::byte> state) const override {
     const auto run = record_in(state);
-    return run.state != run_state::none && (!run.has_ended() || run.closing_count != 0);
+    return run.state != run_state::none && (!run.has_ended() || run.closing_count + run.undoing_count != 0);
   }
 
   std::string start(raw_turn& turn, bool is_torn, const std::string& after) const override {

@@ -149,6 +149,13 @@ struct step_spec {
   std::int64_t delay = 0;    // that of a send, in milliseconds
   bool is_detached = false;  // The child is never cancelled.
 
+  bool reconciles = false;  // The code deals with its failure. The store has only `is_undone_early`.
+  bool unwinds = false;     // The code gets a cancellation that comes while this step is open.
+  std::uint8_t rules = 0;   // the version of the rules that a worker's SDK applies to it
+  // The run sets these two when it starts the step. The steps of 0.5 lack them.
+  bool is_undone_early = false;  // Its undo runs unless the code gets its success.
+  std::uint32_t rank = 0;        // A message goes to the first of the waits with the highest rank.
+
   // Returns true if its receiver stops when the step is withdrawn.
   [[nodiscard]] bool is_cancellable() const noexcept {
     return traits_of(kind).is_cancellable && !is_detached;
@@ -197,7 +204,7 @@ struct history_entry {
   enum class event : std::uint8_t { begun = 0, started = 1, ended = 2, late = 3, noted = 4 };
 
   event what = event::begun;  // the first entry is `begun`, and its `spec.input` is the input of the run
-  std::uint32_t step = 0;     // counted from 1
+  std::uint32_t step = 0;     // counted from 1; an `ended` with 0 cancels code that has no step `on_cancel`
   std::int64_t at = 0;
   step_spec spec{};  // the store does not keep it for `ended`
   step_outcome outcome{};
@@ -209,14 +216,17 @@ struct history_entry {
   std::string note{};  // JSON that says how the code has read the value; only the code interprets it
   // The code has not run from this entry to its next wait, because it has stopped or was reset.
   bool is_unfinished = false;
+  // The code does not get this end before the step is undone. A second `ended` entry follows.
+  bool is_held = false;
 
   // Returns true for an outcome that came from outside, and resumed the code.
   [[nodiscard]] bool is_delivery() const noexcept {
-    return what == event::ended && outcome.end != step_end::withdrawn;
+    return what == event::ended && outcome.end != step_end::withdrawn && !is_held;
   }
   // Returns true for an entry that a replay leaves out.
   [[nodiscard]] bool is_hidden() const noexcept {
-    return what == event::late || (outcome.end == step_end::withdrawn && outcome.reason == run_ended_reason);
+    return what == event::late || is_held ||
+           (outcome.end == step_end::withdrawn && outcome.reason == run_ended_reason);
   }
 };
 

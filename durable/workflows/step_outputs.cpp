@@ -16,6 +16,7 @@ bool store_step_output(const raw_turn& turn, const run_history& history, std::st
   const auto step = writer.step;
   if (writer.nonce != run.nonce || step == 0 || step > run.step_count || run.has_ended()) return false;
   return outputs::write_part(turn, part, {step, run.continuations}, [&] {
+    if (const auto undo = history.undoing.find(step)) return undo->spec.kind == step_kind::compensate;
     if (step == run.step_count) return history.last_step_if_open().has_value();
     const auto entries = history.read();
     return states_of(entries).at(step - 1).is_open();

@@ -13,6 +13,8 @@ namespace posthorn::workflows {
 struct step_state {
   const history_entry* start = nullptr;
   const history_entry *end = nullptr, *late = nullptr;  // may be null
+  const history_entry* seen_end = nullptr;              // the end that a replay gets; may be null
+  bool is_held = false;                                 // It has ended, but the code still waits for it.
 
   [[nodiscard]] bool is_open() const noexcept { return has_outcome(start->spec.kind) && end == nullptr; }
   [[nodiscard]] bool is_closing() const noexcept {
@@ -29,6 +31,7 @@ struct step_state {
   [[nodiscard]] bool is_settled() const noexcept { return !is_unknown() || start->spec.is_function(); }
   [[nodiscard]] bool is_late_success() const noexcept {
     return late != nullptr && late->outcome.end == step_end::done &&
+           start->spec.kind != step_kind::on_failure &&
            (end == nullptr || end->outcome.end != step_end::done);
   }
   // Returns true if its end or its late outcome proves that it has had no effect.
@@ -50,6 +53,21 @@ struct step_state {
     return start->spec.kind == step_kind::compensate && end != nullptr &&
            end->outcome.end == step_end::failed && late == nullptr;
   }
+  // Returns true if it is undone early, and has ended without giving the code a success.
+  [[nodiscard]] bool is_unkept() const noexcept {
+    return start->spec.is_undone_early && end != nullptr &&
+           (end->outcome.end != step_end::done || end->is_held);
+  }
+
+  // These describe a step `on_failure`, whose `late` entries record its early undo. After `retried`, that is due again.
+  [[nodiscard]] bool is_undo_running() const noexcept { return late != nullptr && late->is_closing; }
+  [[nodiscard]] bool has_undo_ended() const noexcept {
+    return late != nullptr && !late->is_closing && late->outcome.end != step_end::retried;
+  }
+  [[nodiscard]] bool is_failed_undo() const noexcept {
+    return start->spec.kind == step_kind::on_failure && late != nullptr &&
+           late->outcome.end == step_end::failed;
+  }
 };
 
 [[nodiscard]] inline bool has_step(std::span<const history_entry> history, step_kind kind) {
@@ -61,7 +79,12 @@ struct step_state {
   std::vector<step_state> out;
   for (const auto& entry : history) {
     if (entry.what == history_entry::event::started) out.push_back({&entry});
-    if (entry.what == history_entry::event::ended) out.at(entry.step - 1).end = &entry;
+    if (entry.what == history_entry::event::ended && entry.step != 0) {
+      auto& step = out.at(entry.step - 1);
+      if (!step.is_held) step.end = &entry;
+      if (!entry.is_hidden()) step.seen_end = &entry;
+      step.is_held = entry.is_held;
+    }
     if (entry.what == history_entry::event::late) out.at(entry.step - 1).late = &entry;
   }
   return out;

@@ -27,7 +27,7 @@ bool remote_execution::try_replay(std::vector<history_entry> history, std::int64
   if (answer == nullptr) return false;
   for (const auto& step : workflows::states_of(*entries)) {
     now_.step_count = step.start->step;
-    if (step.is_open()) open_.emplace(step.start->step, step.start->spec);
+    if (step.is_open() || step.is_held) open_.emplace(step.start->step, step.start->spec);
   }
   matched_ = std::min(answer->result.matched.value_or(SIZE_MAX), entries->size());
   take(*answer, now);

@@ -165,6 +165,9 @@ workflows::step_spec spec_in(const fields& entry, std::uint32_t step, bool is_ca
   out.digest = static_cast<std::uint32_t>(digest);
   out.release = static_cast<std::uint32_t>(release);
   out.revision = static_cast<std::uint16_t>(revision);
+  out.rules = static_cast<std::uint8_t>(std::min<std::int64_t>(entry.number_or("rules"), UINT8_MAX));
+  out.unwinds = has_outcome(kind) && entry.flag("unwinds");
+  out.reconciles = entry.flag("reconciles");
   if (kind == step_kind::answer) {
     out.answers = step_in(entry, "answers");
     if (entry.has("reason")) out.refusal = failure_in(entry, is_capnp);
@@ -280,6 +283,8 @@ boost::json::object entry_fields(const history_entry& entry, item& to, bool is_c
     if (entry.spec.digest != 0) out["digest"] = entry.spec.digest;
     if (entry.spec.release != 0) out["release"] = entry.spec.release;
     if (entry.spec.revision != 0) out["revision"] = entry.spec.revision;
+    if (entry.spec.rules != 0) out["rules"] = std::uint32_t{entry.spec.rules};
+    if (entry.spec.unwinds) out["unwinds"] = true;
     return out;
   }
   if (entry.since != 0) out["since"] = entry.since;

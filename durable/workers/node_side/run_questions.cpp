@@ -1,5 +1,7 @@
 #include "durable/workers/node_side/run_questions.hpp"
 
+#include "broker/interfaces/upgrade_gate.hpp"
+#include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
 
 namespace posthorn::workers {
@@ -62,6 +64,8 @@ void run_questions::submit(const run_question& question, const history_ptr& entr
   if (question.event != nullptr) task.head["event"] = entry_fields(*question.event, task, pages_.is_capnp);
   if (!traceparent.empty()) task.head["traceparent"] = traceparent;
   if (question.is_probe) task.head["probe"] = true;
+  // A member of 0.5.0 would not pass the rules of a step on to the next worker.
+  if (is_upgraded_everywhere(channel_.actor.node.schema)) task.head["rules"] = 1;
   auto spec = channel_.new_spec(lane::turns);
   spec.release = question.event != nullptr ? question.previous.release : release;
   spec.preferred = question.previous.worker;

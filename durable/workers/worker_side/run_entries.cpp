@@ -28,6 +28,7 @@ workflows::step_spec recorded_start_in(const fields& entry) {
   out.digest = static_cast<std::uint32_t>(entry.number_or("digest"));
   out.release = static_cast<std::uint32_t>(entry.number_or("release"));
   out.revision = static_cast<std::uint16_t>(entry.number_or("revision"));
+  out.unwinds = entry.flag("unwinds");
   return out;
 }
 
@@ -92,6 +93,8 @@ boost::json::object new_entry_fields(const history_entry& entry, item& to) {
   if (spec.reuse) out["reuse"] = to_string(*spec.reuse);
   if (spec.delay != 0) out["delay"] = spec.delay;
   if (spec.is_detached) out["detached"] = true;
+  if (spec.unwinds) out["unwinds"] = true;
+  if (spec.reconciles) out["reconciles"] = true;
   if (spec.answers != 0) out["answers"] = spec.answers;
   if (!spec.refusal.empty()) out["reason"] = text_value(to, spec.refusal);
   return out;
@@ -163,6 +166,7 @@ void add_run_verdict(workflows::run_code& code, item& to) {
   } else if (ending->end == step_end::done) {
     to.head["verdict"] = "done";
     add_run_value(ending->result, to.head, to);
+    add_unread_signals(code, to);
   } else {
     to.head["verdict"] = "failed";
     to.head["reason"] = text_value(to, ending->reason);

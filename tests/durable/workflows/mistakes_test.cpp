@@ -478,14 +478,15 @@ TEST_CASE_METHOD(shop, "a destructor's send in a loser that outlives the code is
   expect_mistake("a destructor's send 'Transfer'");
 }
 
-TEST_CASE_METHOD(shop, "a run with a destructor that sends can be cancelled or terminated", "[mistakes]") {
+TEST_CASE_METHOD(shop, "a destructor sends when its run is cancelled, after the clean-up code",
+                 "[mistakes]") {
   const bool terminates = GENERATE(false, true), has_left_memory = GENERATE(false, true);
   const bool cleans_up = GENERATE(false, true);
   run([cleans_up](workflow& w, Deposit::Reader) -> flow<Balance> {
     cleanup_guard guard;
     if (cleans_up) {
       guard = w.on_cancel([&w]() -> flow<> {
-        w.send<Transfer>("seat/1", amount(1));
+        w.send<Transfer>("seat/1", amount(2));
         co_return;
       });
     }
@@ -496,7 +497,11 @@ TEST_CASE_METHOD(shop, "a run with a destructor that sends can be cancelled or t
   terminates ? node.terminate_run("run/1") : node.cancel_run("run/1");
   node.advance(1min);
   expect_no_mistake(terminates ? "terminated" : "cancelled");
-  if (cleans_up && !terminates) CHECK(digits() == 1);
+  if (terminates) {
+    CHECK_THAT(steps(), !ContainsSubstring("send"));
+  } else {
+    CHECK(digits() == (cleans_up ? 21U : 1U));
+  }
 }
 
 TEST_CASE_METHOD(shop, "a destructor does not send when its run leaves memory", "[mistakes]") {
@@ -512,7 +517,8 @@ TEST_CASE_METHOD(shop, "a destructor does not send when its run leaves memory", 
   CHECK(digits() == 1);
 }
 
-TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a worker ends", "[mistakes]") {
+TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a worker can skip its destructors",
+                 "[mistakes]") {
   run([](workflow& w, Deposit::Reader) -> flow<Balance> {
     co_await hold_seat(w);
     co_return amount(0);
@@ -521,8 +527,14 @@ TEST_CASE_METHOD(shop, "a run that is cancelled with other code or without a wor
   if (is_in_worker) stop_workers();
   *code = [](workflow&, Deposit::Reader) -> flow<Balance> { throw std::runtime_error{"a bug"}; };
   node.cancel_run("run/1");
-  node.advance(200ms);
+  node.advance(5s);
+  if (is_in_worker) {
+    expect_no_mistake("running");
+    node.skip_compensation("run/1");
+    node.advance(5s);
+  }
   expect_no_mistake("cancelled");
+  CHECK_THAT(field("failure"), ContainsSubstring("its clean-up was skipped"));
   node.advance(10min);
   CHECK(node.broker().problems().empty());
 }

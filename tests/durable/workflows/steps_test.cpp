@@ -111,7 +111,8 @@ TEST_CASE_METHOD(world, "an ask is undone if its actor has handled it without a 
   start();
   node.advance(5s);
   CHECK(field("state") == "failed");
-  CHECK(digits() == 21);
+  // Each is undone before the code sees its failure.
+  CHECK(digits() == 12);
 }
 
 TEST_CASE_METHOD(world, "an ask is undone if a reply of another type comes late", "[workflow]") {
