@@ -356,7 +356,7 @@ public:
   }
   // Sends a request to an actor or a queue without blocking, and returns its correlation id. This actor then
   // receives one of two messages with that id, in a separate turn: the reply, or a `Late` if no reply arrived
-  // `within` that time. The outcome is durable, and a reply after the deadline is dropped. An actor may have
+  // `within` that time. The outcome is durable, and a reply after the deadline is dead-lettered. An actor may have
   // up to 1000 open requests.
   template <class Question, class Late, class Fill = detail::no_fields, class FillLate = detail::no_fields>
   std::string ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill = {},
