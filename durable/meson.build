@@ -66,7 +66,7 @@ durable_cold = static_library('durable_cold',
   'activities/call_waits.cpp', 'turns/wait_checks.cpp', 'workflows/run_waits.cpp',
   'workflows/run_report.cpp', 'workers/worker_side/schema_description.cpp', 'workers/worker_side/service_description.cpp', 'workflows/run_links.cpp',
   'workflows/value_layout.cpp', 'kind_hooks.cpp', 'handler/state_orders.cpp', 'handler/trace_erasure.cpp',
-  'kinds/sweep_record.cpp',
+  'kinds/sweep_record.cpp', 'kinds/kept_names.cpp', 'workflows/run_names.cpp', 'workflows/unread_messages.cpp',
   workflow_capnp[1],
   override_options: cold_code, cpp_pch: small_pch['broker'], kwargs: durable_settings)
 durable_controls = static_library('durable_controls',

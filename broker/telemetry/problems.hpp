@@ -68,6 +68,7 @@ enum class problem_kind : std::uint8_t {
   unreplicated,          // durable queues of this node still wait for their copies
   unread_signal,         // a run has skipped a signal, or a field of a signal or an update
   stalled_run,           // the code of a run has awaited something that is not a step
+  run_failed,            // a run has failed, and nobody has asked for its result
   index_incomplete,      // the code of some actors failed while an index or list was built
 };
 inline constexpr std::array all_problem_kinds{problem_kind::journal,
@@ -115,6 +116,7 @@ inline constexpr std::array all_problem_kinds{problem_kind::journal,
                                               problem_kind::unreplicated,
                                               problem_kind::unread_signal,
                                               problem_kind::stalled_run,
+                                              problem_kind::run_failed,
                                               problem_kind::index_incomplete};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;

@@ -6,6 +6,7 @@
 #include "broker/node_context.hpp"
 #include "durable/kinds/kind_table.hpp"
 #include "durable/kinds/led_shards.hpp"
+#include "persist/store.hpp"
 #include "persist/tables/name_rows.hpp"
 
 #include <algorithm>
