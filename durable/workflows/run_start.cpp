@@ -185,10 +185,11 @@ bool run_start::is_from_parent() const {
 // An actor names itself as `reply_to` in each message, and a schedule only counts the failures of its runs.
 bool run_start::is_from_listener() const {
   const auto to = turn_.reply_to().value_or("");
-  if (to.empty() || is_builtin_actor(to)) return false;
+  const auto correlation = turn_.correlation_id().value_or("");
+  if (to.empty() || is_builtin_actor(to) || correlation.starts_with(requests::unawaited_prefix)) return false;
   const auto& node = turn_.context().node;
   return is_name_of_client(to) || requests::options::of(turn_.message().properties()).replies_always ||
-         turn_.correlation_id().value_or("").starts_with(requests::question_start) ||
+         correlation.starts_with(requests::question_start) ||
          !kinds_of(node).may_lack_handler(to, error_reply_type);
 }
 

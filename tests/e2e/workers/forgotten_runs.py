@@ -97,8 +97,8 @@ def test_parents_callers_children_and_schedules_learn_of_it(t: Any) -> None:
         contains(reason_at(node, url), "was forgotten")
     poll("the schedule has no open run", lambda: node.api("GET", "schedules/rare")["running"] == 0, WITHIN)
     equal(node.api("GET", "schedules/rare")["recent"][0]["outcome"], "failed")
-    poll("no run and no problem is left", lambda: "junk/" not in command(t, node, "actors", "list")
-         and not own_problems(node.api("GET", "problems")), WITHIN)
+    poll("no run is left, and the only problem is that nobody has waited for the parents", lambda: "junk/" not in command(t, node, "actors", "list")
+         and {each["code"] for each in own_problems(node.api("GET", "problems"))} == {"run_failed"}, WITHIN)
 
 
 def test_the_calls_of_a_forgotten_queue_leave_their_limit_and_fail(t: Any) -> None:
