@@ -33,6 +33,8 @@ export PYTHONDONTWRITEBYTECODE=1
 . tests/stages/dashboard.sh
 # shellcheck source=tests/stages/python.sh
 . tests/stages/python.sh
+# shellcheck source=tests/stages/sagas.sh
+. tests/stages/sagas.sh
 # shellcheck source=tests/stages/sdk.sh
 . tests/stages/sdk.sh
 # shellcheck source=tests/stages/system.sh

@@ -30,6 +30,14 @@ public:
       report("a step succeeded without an effect", {id, round});
   }
 
+  void on_failure(unsigned id, unsigned round) override {
+    auto& own = calls_[{id, round}];
+    if (code_.is_undone_at_once(id) && own.stands && !own.has_failed && !own.is_compensated &&
+        !own.is_unknown)
+      report("the code has seen a failure before its undo", {id, round});
+    own.has_failed = true;
+  }
+
   void on_attempt(const std::string& key, const request& what) {
     if (owners_.emplace(key, what).first->second != what) report("a key is shared", what);
     if (!what.is_undo && calls_[what].is_compensated) calls_[what].has_late_attempt = true;
@@ -50,10 +58,11 @@ public:
   void on_cleanup(const request& body) {
     cleaned_.insert(body);
     each_inside(body, [](call& one) { one.is_cleaned = true; });
-    for (auto id = body.id; id < code_.statements[body.id].end;) {
+    for (auto id = body.id; id < code_.statements[body.id].end; id = next_in_run(id)) {
       const auto& one = calls_[{id, body.round}];
-      if (one.is_compensated && !one.is_unknown) report("a compensation came before the clean-up", body);
-      id = code_.statements[id].what == op::child ? code_.statements[id].end : id + 1;
+      const bool may_be_undone = code_.is_undone_at_once(id) && !one.has_succeeded;
+      if (one.is_compensated && !one.is_unknown && !may_be_undone)
+        report("a compensation came before the clean-up", body);
     }
   }
   void check_cleanup(const request& body, bool is_expected) {
@@ -89,6 +98,14 @@ public:
       id = named.contains(id) ? code_.statements[id].end : id + 1;
     }
   }
+  // The run with this body has completed in this round, and has received or named these statements.
+  void check_kept(const request& body, const std::set<unsigned>& kept) {
+    for (auto id = body.id; id < code_.statements[body.id].end; id = next_in_run(id)) {
+      const auto& one = calls_[{id, body.round}];
+      if (one.stands && code_.is_undone_at_once(id) && !one.is_unknown && !kept.contains(id))
+        report("an effect is neither kept nor undone", {id, body.round});
+    }
+  }
   void check_attempts() {
     for (const auto& [what, one] : calls_) {
       if (one.overlaps_cleanup && !one.is_unknown) report("a step went on during the clean-up", what);
@@ -106,10 +123,15 @@ public:
 private:
   struct call {
     unsigned effects = 0, effects_max = 1;
-    bool is_cleaned = false, overlaps_cleanup = false;
+    bool is_cleaned = false, overlaps_cleanup = false, has_failed = false;
     bool stands = false, has_succeeded = false, is_compensated = false, has_late_attempt = false,
          is_unknown = false;
   };
+
+  // Skips the statements of a child.
+  [[nodiscard]] unsigned next_in_run(unsigned id) const {
+    return code_.statements[id].what == op::child ? code_.statements[id].end : id + 1;
+  }
 
   // The compensation of a child undoes all of its calls.
   template <class Change>

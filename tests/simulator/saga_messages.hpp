@@ -15,11 +15,19 @@ public:
 
   unsigned next_number() { return ++last_number_; }
   void on_signal(unsigned number, bool is_accepted) { (is_accepted ? owed_ : refused_).insert(number); }
-  // A retry may erase the signals that the run has read.
+  // A compensated run starts again, and gets its signals again. Any other retry may erase a signal step.
   void before_retry(const boost::json::value& run) {
-    for (const auto number : numbers_read(run, "signal")) owed_.erase(number);
+    const auto is_compensation = [](const auto& step) { return step.at("kind") == "compensate"; };
+    if (std::ranges::none_of(run.at("steps").as_array(), is_compensation)) before_erasure(run);
   }
-  void before_replacement() { owed_.clear(); }
+  // The run has handled the signals that it has read. It still owes the others.
+  void before_erasure(const boost::json::value& run) {
+    for (const auto number : numbers_read(run, "signal")) settled_.insert(number);
+    // Nothing is known of the steps beyond the first page.
+    if (run.at("next").is_null()) return;
+    for (unsigned number = 1; number <= last_number_; ++number) settled_.insert(number);
+  }
+  void on_dead_letter(const boost::json::value& body) { settled_.insert(amount_in(body)); }
 
   // `reply` is the number in the answer, or an error.
   void on_reply(unsigned number, const std::string& reply) {
@@ -32,11 +40,17 @@ public:
     auto kept = numbers_read(run, "signal");
     for (const auto& signal : run.at("unread_signals").as_array()) kept.insert(number_in(signal));
     for (const auto number : owed_) {
-      if (!kept.contains(number)) report("a signal is lost", number);
+      if (!kept.contains(number) && !settled_.contains(number)) report("a signal is lost", number);
     }
     for (const auto number : kept) {
-      if (number != 0 && kept.count(number) > 1) report("a signal came twice", number);
+      if (kept.count(number) > 1) report("a signal came twice", number);
       if (refused_.contains(number)) report("a refused start has delivered its signal", number);
+    }
+  }
+
+  void check_signals_after_erasure() {
+    for (const auto number : owed_) {
+      if (!settled_.contains(number)) report("a signal is lost with its run", number);
     }
   }
 
@@ -63,8 +77,9 @@ private:
   static std::string answer_to(unsigned number) {
     return is_declined(number) ? "declined" : std::to_string(number);
   }
-  static unsigned number_in(const boost::json::value& shown) {
-    const auto& field = shown.at("body").at("amount");
+  static unsigned number_in(const boost::json::value& shown) { return amount_in(shown.at("body")); }
+  static unsigned amount_in(const boost::json::value& body) {
+    const auto& field = body.at("amount");
     return field.is_string() ? static_cast<unsigned>(std::stoul(field.get_string().c_str()))
                              : field.to_number<unsigned>();
   }
@@ -79,6 +94,7 @@ private:
   ledger& effects_;
   unsigned last_number_ = 0;
   std::set<unsigned> owed_, refused_;
+  std::set<unsigned> settled_;  // These are dead letters, or were read in a history that is erased.
   std::map<unsigned, std::string> replies_;
 };
 

@@ -2,6 +2,7 @@
 #include "posthorn/test_cluster.hpp"
 #include "posthorn/workflow_kind.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
+#include "tests/simulator/saga_diary.hpp"
 #include "tests/simulator/saga_messages.hpp"
 
 #include <boost/json/parse.hpp>
@@ -11,6 +12,7 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 
 #include <cstdlib>
+#include <functional>
 #include <iostream>
 
 namespace saga_model {
@@ -55,9 +57,9 @@ public:
                          .retry({.attempts_max = usual_attempts, .first_delay = 400ms});
     const auto slow = posthorn::activity<order, order>("slow").by_workers().time_limit(3s);
     if (random_.one_in(2)) {
-      node_.add(posthorn::service("sagas").shards(2).with(saga, act, slow), relay());
+      node_.add(posthorn::service("sagas").shards(2).with(saga, act, slow), relay(), diary_kind(random_));
     } else {
-      node_.add(saga, act, slow, relay());
+      node_.add(saga, act, slow, relay(), diary_kind(random_));
     }
   }
 
@@ -84,7 +86,8 @@ public:
     audit(/*is_final=*/true);
     check_messages();
     ledger_.check_attempts();
-    return ledger_.broken.empty() ? "" : ledger_.broken + log_;
+    if (random_.one_in(3)) check_erasure();
+    return ledger_.broken.empty() ? "" : ledger_.broken + code_.in_words() + log_;
   }
 
 private:
@@ -183,7 +186,7 @@ private:
   void disturb() {
     switch (random_.below(14)) {
       case 0: is_down_ = !is_down_; break;
-      case 1: (void)node_.template send<nudge>("saga/0"); break;
+      case 1: send_signal(); break;
       case 2: join_with_signal(); break;
       case 8:
       case 9: send_update(); break;
@@ -198,7 +201,36 @@ private:
       case 5: recover(), retry(); break;
       case 6:
       case 7: recover(), break_node(); break;
+      case 12:
+        if (random_.one_in(2)) recover(), deploy();
+        break;
       default: break;
+    }
+  }
+
+  void deploy() {
+    count("deploys");
+    ledger_.is_deployed = true;
+    if constexpr (is_cluster) {
+      has_fault_ = true;
+      for (int node = 1; node <= 3; ++node) node_.restart(node);
+    } else {
+      node_.restart();
+    }
+  }
+
+  // An ended run is kept for seven days. Only a standalone node can skip that time.
+  void check_erasure() {
+    if constexpr (!is_cluster) {
+      node_.crash_and_restart(8 * 24h);
+      node_.advance(5s);
+      if (!describe(0)) {
+        count("erased runs");
+        take_dead_signals();
+        messages_.check_signals_after_erasure();
+      }
+      const auto started = node_.template start_run<order>("saga/0", order_for(0, 0));
+      if (started && *started) ledger_.report("a name has started a second run", {});
     }
   }
 
@@ -221,6 +253,13 @@ private:
       // A signal waits while its run is stopped.
       if (const auto run = describe(0); run && state_of(*run) == "stopped") retry();
     }
+  }
+
+  void send_signal() {
+    const auto number = messages_.next_number();
+    const auto sent = node_.template send<nudge>("saga/0", numbered(number));
+    note("signal " + std::to_string(number) + ": sent");
+    confirmations_[number] = [sent] { return sent.confirmed(); };
   }
 
   // Returns "started", "joined" or the refusal. The run's own input has the variant 0.
@@ -258,9 +297,10 @@ private:
       count("replaced runs");
       is_history_whole_ = false;
       ledger_.on_replacement();
-      messages_.before_replacement();
+      messages_.before_erasure(describe(0).value());
     }
-    if ((start_with_signal(0, id_reuse::start_new) == "started") != must_start)
+    const auto outcome = start_with_signal(0, id_reuse::start_new);
+    if ((outcome == "started") != must_start && outcome.find("may still succeed") == std::string::npos)
       ledger_.report("a start has ignored its policy", {});
   }
 
@@ -285,10 +325,45 @@ private:
       const auto reply = ask_update(number, 20s);
       reply ? count("updates: " + *reply) : messages_.report("an update is never answered", number);
     }
+    for (const auto& [number, is_confirmed] : confirmations_) {
+      if (is_confirmed()) messages_.on_signal(number, /*is_accepted=*/true);
+    }
+    take_dead_signals();
     const auto run = describe(0).value();
-    if (!run.at("next").is_null()) return;
-    messages_.check_signals(run);
-    messages_.check_updates(run, is_history_whole_);
+    if (run.at("next").is_null()) {
+      messages_.check_signals(run);
+      messages_.check_updates(run, is_history_whole_);
+    }
+    messages_.before_erasure(run);
+  }
+
+  // The first dead letter creates the queue.
+  posthorn::envelope_ptr next_dead_letter() {
+    try {
+      return node_.take("saga.dead");
+    } catch (const posthorn::test_failure& e) {
+      note(e.what());
+      return nullptr;
+    }
+  }
+
+  // The signal of a start is JSON.
+  void take_dead_signals() {
+    while (const auto letter = next_dead_letter()) {
+      const auto type = posthorn::text_property(letter->properties(), posthorn::property::type).value_or("");
+      if (type != posthorn::type_of<nudge>() && !type.ends_with("Deposit")) continue;
+      const std::string_view text{reinterpret_cast<const char*>(letter->body().data()),
+                                  letter->body().size()};
+      boost::json::value body;
+      if (text.starts_with('{')) {
+        body = boost::json::parse(text);
+      } else {
+        const posthorn::read_struct<nudge> signal{letter->body()};
+        body.emplace_object()["amount"] = signal.get().getAmount();
+      }
+      note("a dead letter: " + boost::json::serialize(body));
+      messages_.on_dead_letter(body);
+    }
   }
 
   void reset() {
@@ -301,7 +376,7 @@ private:
     std::map<request, unsigned> effects;
     for (const auto& one : plan->repeated) {
       if (one.number > steps.size()) return;
-      if (one.has_same_key) continue;
+      if (one.has_same_key || one.kind == "send") continue;
       const auto what = request_in(steps[one.number - 1].at("input").at("body"));
       if (one.kind == "child") {
         ledger_.on_repeat({what.id - 1, what.round});
@@ -320,25 +395,35 @@ private:
     effects_before_reset_ = std::move(effects);
   }
 
-  void check_steps(const request& body, const boost::json::value& run) {
+  void check_steps(const request& body, const boost::json::value& run, const std::set<unsigned>& named) {
     const auto state = state_of(run);
     const auto says = [](const boost::json::value& text, const char* part) {
       return text.is_string() && text.get_string().find(part) != boost::json::string::npos;
     };
-    if (state == "completed" || state == "failed") ledger_.check_cleanup(body, false);
+    const bool has_returned = has_completed(run) || state == "failed";
+    if (has_returned) ledger_.check_cleanup(body, false);
+    const bool has_cleaned_up =
+        state == "cancelled" && is_history_whole_ && !says(run.at("failure"), "was skipped");
+    if (run.at("next").is_null() && (has_cleaned_up || has_returned))
+      sent_notes{run}.check_locks(ledger_, body);
+    auto kept = named;
     for (const auto& step : run.at("steps").as_array()) {
       const bool is_done = step.at("state") == "done";
       if (step.at("kind") == "on_cancel" && state == "cancelled" && (is_done || is_history_whole_))
         ledger_.check_cleanup(body, !says(run.at("failure"), "was skipped"));
       if (!code_.is_replaced && says(step.at("failure"), "another input"))
         ledger_.report("a retry or a reset counts as a reused id", body);
-      if (step.at("kind") != "call" || !is_done || state != "completed") continue;
-      const auto before = effects_before_reset_.find(request_in(step.at("input").at("body")));
+      if (step.at("kind") != "call" || !is_done || !has_completed(run)) continue;
+      const auto what = request_in(step.at("input").at("body"));
+      kept.insert(what.id);
+      const auto before = effects_before_reset_.find(what);
       if (before == effects_before_reset_.end()) continue;
       count("effects that a reset repeated");
       if (ledger_.effects_of(before->first) == before->second)
         ledger_.report("a reset has kept a key", before->first);
     }
+    if (run.at("next").is_null() && has_completed(run) && run.at("waits_for").as_array().empty())
+      ledger_.check_kept(body, kept);
   }
 
   void break_node() {
@@ -384,6 +469,10 @@ private:
   }
   static std::string state_of(const boost::json::value& run) {
     return std::string{run.at("state").as_string()};
+  }
+  // A run that completes after an undo was given up has the state `compensation_failed`.
+  static bool has_completed(const boost::json::value& run) {
+    return !is_active(state_of(run)) && run.at("failure").is_null();
   }
   static bool is_active(const std::string& state) {
     return state == "running" || state == "compensating" || state == "stopped";
@@ -442,13 +531,17 @@ private:
       if (run.at("step_count") == 0 && state == "cancelled") return;
       const auto round = static_cast<unsigned>(
           std::stoul(run.at("steps").at(0).at("result").at("body").as_string().c_str()));
-      check_steps({body, round}, run);
+      if (const sent_notes notes{run}; is_final && notes.count != 0) {
+        const auto diary = node_.template state<bank::Account>(diary_of(std::to_string(body), round));
+        notes.check_diary(ledger_, {body, round}, diary.get());
+      }
       std::set<unsigned> named;
       for (const auto& step : run.at("failed_compensations").as_array())
         named.insert(request_in(step.at("input").at("body")).id);
+      check_steps({body, round}, run, named);
       if (named.empty() == (state == "compensation_failed"))
         ledger_.report("a state hides a failed compensation", {body, round});
-      if (state != "completed") ledger_.check_undone({body, round}, named);
+      if (!has_completed(run)) ledger_.check_undone({body, round}, named);
       for (unsigned earlier = 1; body == 0 && earlier < round; ++earlier)
         ledger_.check_undone({0, earlier}, {});
     });
@@ -460,6 +553,7 @@ private:
   ledger ledger_{code_};
   message_ledger messages_{ledger_};
   std::vector<unsigned> updates_;
+  std::map<unsigned, std::function<bool()>> confirmations_;  // by the number of a signal
   std::map<request, unsigned> effects_before_reset_;
   bool is_history_whole_ = true;
   std::string log_;
@@ -492,13 +586,14 @@ void play_histories(std::uint64_t usual_count, simulated_worker::mode* workers =
     const auto broken = history<Node>{Settings{.seed = seed}, seen}.play();
     if (!broken.empty()) FAIL(broken);
   }
-  if (wanted != nullptr) {
-    for (const auto& [what, times] : seen) std::cout << what << ": " << times << '\n';
-  }
+  std::string counts;
+  for (const auto& [what, times] : seen) counts += what + ": " + std::to_string(times) + '\n';
+  if (wanted != nullptr) std::cout << counts;
+  INFO(counts);
   CHECK(seen["completed"] + seen["failed"] + seen["cancelled"] + seen["compensation_failed"] == count);
   if (workers != nullptr) CHECK(workers->task_count >= count);
   // Each kind of event and of end has occurred.
-  if (count >= 200) CHECK(seen.size() == 28);
+  if (count >= 200) CHECK(seen.size() == 30);
 }
 
 TEST_CASE("generated sagas keep their promises on a node", "[sagas][saga-node]") {
@@ -528,7 +623,13 @@ TEST_CASE("the model of sagas finds planted defects", "[sagas]") {
                                        {"update_unanswered", "an update is never answered"},
                                        {"cleanup_early", "a step went on during the clean-up"},
                                        {"reuse_joins", "a start has ignored its policy"},
-                                       {"reset_drops_signals", "a signal is lost"}}));
+                                       {"reset_drops_signals", "a signal is lost"},
+                                       {"retry_overtaken", "a message has overtaken another"},
+                                       {"end_drops_signals", "a signal is lost"},
+                                       {"retry_drops_signals", "a signal is lost"},
+                                       {"failure_not_undone", "a failure before its undo"},
+                                       {"loser_not_undone", "neither kept nor undone"},
+                                       {"name_not_remembered", "a name has started a second run"}}));
   INFO(std::get<0>(planted));
   tally seen;
   bool is_found = false;
@@ -573,6 +674,18 @@ TEST_CASE("the ledgers of sagas find wrong clean-ups, signals and replies", "[sa
   for (const auto* promise :
        {"has not cleaned up", "before the clean-up", "without a cancellation", "two replies", "wrong reply",
         "came twice", "has delivered its signal", "read twice", "contradicts", "has not reached"})
+    CHECK_THAT(book.broken, Catch::Matchers::ContainsSubstring(promise));
+}
+
+TEST_CASE("the ledger of sagas finds lost notes and held locks", "[sagas]") {
+  dice random{1};
+  const program code{random};
+  ledger book{code};
+  const sent_notes notes{
+      boost::json::parse(R"({"steps": [{"kind": "send", "input": {"body": {"period": 0}}}]})")};
+  notes.check_diary(book, {0, 1}, {});
+  notes.check_locks(book, {0, 1});
+  for (const auto* promise : {"a message of a run is lost", "has ended with a lock"})
     CHECK_THAT(book.broken, Catch::Matchers::ContainsSubstring(promise));
 }
 

@@ -60,6 +60,7 @@ stage_models() {
   simulate cluster_test '[group-faults]' 100
   simulate simulator_test '[storm]' 300
   simulate simulator_test '[progress]' 100
+  test_many_sagas
   check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]' --rng-seed "$seed"
 }
 

@@ -7,12 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from sagas.diary import Note, check_diary, check_locks
 from sagas.history import History
 from sagas.ledger import Ledger, Request
 from sagas.messages import MessageLedger
 from sagas.program import Dice, Program, Statement, generate
 
-KINDS_OF_EVENTS = 29
+KINDS_OF_EVENTS = 30
 
 
 @pytest.fixture(autouse=True)
@@ -44,6 +45,11 @@ def test_a_step_that_a_reset_repeats_is_undone_although_it_has_not_started_again
     assert History(583, 1).play() == []
 
 
+@pytest.mark.parametrize("seed", [14, 92, 98], ids=["a cancelled lock", "a raced update", "a busy handler"])
+def test_rare_histories_keep_their_promises(seed):
+    assert History(seed).play() == []
+
+
 def test_generated_sagas_keep_their_promises_in_a_cluster():
     play_histories(1, nodes=3)
 
@@ -73,6 +79,11 @@ def interrupts_a_slow_step(seed):
         ("cleanup_early", "a step went on during the clean-up", 17_975),
         ("reuse_joins", "a start has ignored its policy", 1),
         ("reset_drops_signals", "a signal is lost", 53),
+        ("retry_overtaken", "a message has overtaken another", 2),
+        ("end_drops_signals", "a signal is lost", 1),
+        ("failure_not_undone", "a failure before its undo", 51),
+        ("loser_not_undone", "neither kept nor undone", 2),
+        ("name_not_remembered", "a name has started a second run", 1),
     ],
 )
 def test_the_model_finds_a_planted_defect(defect, promise, first):
@@ -133,4 +144,22 @@ def test_the_ledgers_find_wrong_clean_ups_signals_and_replies():
         "an update was read twice",
         "a reply contradicts the history",
         "an answer has not reached its caller",
+    ]
+
+
+def test_the_ledgers_find_lost_notes_held_locks_and_unfinished_work():
+    ledger, lock = Ledger(Program([])), Note(0, 1, 1, is_release=False)
+    check_diary(ledger, [], [lock])
+    check_locks(ledger, Request(0, 1), [lock])
+    messages = MessageLedger(ledger.broken)
+    result = SimpleNamespace(body={"number": 1})
+    steps = [SimpleNamespace(kind=kind, state="done", result=result) for kind in ("signal", "update")]
+    run = SimpleNamespace(steps=steps, unread_signals=[])
+    messages.check_signals(run)
+    messages.check_handlers(run)
+    assert [line.partition(" (")[0] for line in ledger.broken] == [
+        "a message of a run is lost",
+        "a run has ended with a lock",
+        "a signal has not reached the code",
+        "a run has completed before its handler",
     ]

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { RunDescription } from 'posthorn';
+import { checkDiary, checkLocks } from './sagas/diary.js';
 import { History } from './sagas/history.js';
 import { Ledger } from './sagas/ledger.js';
 import { MessageLedger } from './sagas/messages.js';
@@ -25,12 +26,16 @@ async function playHistories(t: TestContext, usualCount: number, nodes?: number)
     count,
   );
   // Each kind of event and of end has occurred.
-  if (count >= 200) assert.equal(seen.size, 29);
+  if (count >= 200) assert.equal(seen.size, 30);
 }
 
 test('generated sagas keep their promises on a node', t => playHistories(t, 30));
 
 test('generated sagas keep their promises in a cluster', t => playHistories(t, 2, 3));
+
+test('rare histories keep their promises: a busy handler, and a raced update', async () => {
+  for (const seed of [50, 90]) assert.deepEqual(await new History({ seed }).play(), []);
+});
 
 test('a seed repeats its history', async () => {
   for (const nodes of [undefined, 3]) {
@@ -56,6 +61,11 @@ for (const [defect, promise, first] of [
   ['cleanup_early', 'a step went on during the clean-up', 17_975],
   ['reuse_joins', 'a start has ignored its policy', 1],
   ['reset_drops_signals', 'a signal is lost', 119],
+  ['retry_overtaken', 'a message has overtaken another', 5],
+  ['end_drops_signals', 'a signal is lost', 1],
+  ['failure_not_undone', 'a failure before its undo', 2],
+  ['loser_not_undone', 'neither kept nor undone', 2],
+  ['name_not_remembered', 'a name has started a second run', 1],
 ] as const) {
   test(`the model finds the planted defect ${defect}`, async t => {
     for (let seed: number = first, left = 500; left > 0; seed++) {
@@ -130,6 +140,27 @@ test('the ledgers find wrong clean-ups, signals and replies', () => {
       'an update was read twice',
       'a reply contradicts the history',
       'an answer has not reached its caller',
+    ],
+  );
+});
+
+test('the ledgers find lost notes, held locks and unfinished work', () => {
+  const ledger = new Ledger({ compensates: true, isReplaced: false, statements: [] });
+  const lock = { id: 0, round: 1, number: 1, isRelease: false };
+  checkDiary(ledger, [], [lock]);
+  checkLocks(ledger, lock, [lock]);
+  const messages = new MessageLedger(ledger.broken);
+  const steps = ['signal', 'update'].map(kind => ({ kind, state: 'done', result: { body: { number: 1 } } }));
+  const run = { steps, unread_signals: [] } as unknown as RunDescription;
+  messages.checkSignals(run);
+  messages.checkHandlers(run);
+  assert.deepEqual(
+    [...ledger.broken].map(line => line.split(' (')[0]),
+    [
+      'a message of a run is lost',
+      'a run has ended with a lock',
+      'a signal has not reached the code',
+      'a run has completed before its handler',
     ],
   );
 });

@@ -2,6 +2,7 @@
 
 import posthorn
 
+from .diary import check_diary, check_locks, notes_of
 from .ledger import Request, request_of
 
 
@@ -10,10 +11,10 @@ def is_active(run):
 
 
 class Auditor:
-    def __init__(self, world, bank):
+    def __init__(self, world, bank, diary):
         self.is_history_whole = True
         self.effects_before_reset = {}
-        self._world, self._ledger, self._bank = world, world.ledger, bank
+        self._world, self._ledger, self._bank, self._diary = world, world.ledger, bank, diary
 
     def describe(self, id=0):
         try:
@@ -43,6 +44,9 @@ class Auditor:
         self._ledger.on_bank_entries(entries)
         if is_final:
             world.count(runs[0].state)
+            notes = (world.node.state(self._diary, "1") or self._diary()).notes
+            world.note(f"the diary has {notes}")
+            check_diary(self._ledger, notes, [note for run in runs.values() for note in notes_of(run)])
         for id, run in runs.items():
             world.note(_in_words(run))
             # A run that is cancelled before a worker has seen it has no round.
@@ -56,18 +60,35 @@ class Auditor:
         named = {request_of(step).id for step in run.failed_compensations}
         if bool(named) != (run.state == "compensation_failed"):
             self._ledger.report("a state hides a failed compensation", body)
-        if run.state != "completed":
+        # A run that completes after an undo was given up has the state `compensation_failed`.
+        has_completed = run.failure is None
+        if has_completed:
+            self._audit_completed(body, run, named)
+        else:
             self._ledger.check_undone(body, named)
         for round in range(1, body.round) if body.id == 0 else ():
             self._ledger.check_undone(Request(0, round))
-        if run.state in ("completed", "failed"):
+        has_returned = has_completed or run.state == "failed"
+        if has_returned:
             self._ledger.check_cleanup(body, False)
+        has_cleaned_up = run.state == "cancelled" and self.is_history_whole and "was skipped" not in run.failure
+        if has_cleaned_up or has_returned:
+            check_locks(self._ledger, body, notes_of(run))
         for step in run.steps:
             self._audit_step(body, run, step)
 
+    def _audit_completed(self, body, run, named):
+        kept = {request_of(step).id for step in run.steps if step.state == "done" and step.kind in ("function", "ask")}
+        # After a late reply, the run waits for its undo.
+        if not run.waits_for:
+            self._ledger.check_kept(body, kept | named)
+        if self._world.code.has_handlers and self.is_history_whole:
+            self._world.messages.check_handlers(run)
+
     def _audit_step(self, body, run, step):
         is_done = step.state == "done"
-        if step.kind == "on_cancel" and run.state == "cancelled" and (is_done or self.is_history_whole):
+        is_cleanup = step.kind == "on_cancel" and self._world.code.statements[body.id].cleans_up
+        if is_cleanup and run.state == "cancelled" and (is_done or self.is_history_whole):
             self._ledger.check_cleanup(body, "was skipped" not in (run.failure or ""))
         if not self._world.code.is_replaced and "another input" in (step.failure or ""):
             self._ledger.report("a retry or a reset counts as a reused id", body)

@@ -7,13 +7,15 @@ from posthorn import CallTimeoutError, PosthornError, RejectedError
 from posthorn.testing import TestNode
 
 from .auditor import Auditor, is_active
+from .diary import diary_kind
 from .interpreter import Numbered, bank_kind, inquiry, nudge, saga_kind
 from .ledger import request_of
-from .messages import MessageLedger
 from .world import World, seconds
 
 # A retry needs the code, and so may wait a minute for the lost workers of its release after each restart.
 CALL_SECONDS = 300
+# An ended run is kept for seven days.
+PAST_RETENTION_SECONDS = 8 * 86_400
 
 
 class History:
@@ -22,17 +24,18 @@ class History:
         self._options = {"seed": seed, "nodes": nodes, "timeout": CALL_SECONDS, **options}
         self._world = World(seed, nodes, self.seen)
         self.log, self._dice, self._ledger = self._world.log, self._world.dice, self._world.ledger
-        self._messages = MessageLedger(self._ledger.broken)
-        self._bank = bank_kind(self._world)
-        self._saga = saga_kind(self._world, self._bank)
-        self._auditor = Auditor(self._world, self._bank)
+        self._messages = self._world.messages
+        bank, diary = bank_kind(self._world), diary_kind(self._world.styles)
+        self._saga = saga_kind(self._world, bank, diary)
+        self._kinds = [self._saga, bank, diary]
+        self._auditor = Auditor(self._world, bank, diary)
         self._updates = []
 
     def play(self):
         """Returns the broken promises."""
         tuning = {"check_replay": self._dice.one_in(2)}
         tuning |= {name: 1 for name in ("cached_runs", "concurrent_steps") if self._dice.one_in(4)}
-        with TestNode([self._saga, self._bank], **self._options, **tuning) as node:
+        with TestNode(self._kinds, **self._options, **tuning) as node:
             self._node = self._world.node = node
             self._run = node.run(self._saga, "0")
             try:
@@ -62,14 +65,28 @@ class History:
         self._auditor.audit(is_final=True)
         self._check_messages()
         self._ledger.check_at_end()
+        if self._options["nodes"] == 1:
+            self._check_erasure()
         self._world.note(self._node.fingerprint())
+
+    def _check_erasure(self):
+        self._node.stop_worker()
+        self._node.restart(down_for=PAST_RETENTION_SECONDS)
+        self._node.advance(PAST_RETENTION_SECONDS + 5)
+        self._node.start_worker()
+        if self._auditor.describe() is None:
+            self._world.count("erased runs")
+            self._check_signals(None)
+        with suppress(RejectedError):
+            if self._node.start(self._saga, "0", id=0, round=0).started:
+                self._ledger.broken.append("a name has started a second run")
 
     def _disturb(self):
         match self._dice.below(16):
             case 0:
                 self._world.is_outage = not self._world.is_outage
             case 1:
-                self._run.signal(nudge, Numbered(next(self._messages.numbers)))
+                self._send_signal()
             case 3 if self._dice.one_in(2):
                 self._cancel()
             case 4 | 5:
@@ -77,7 +94,7 @@ class History:
             case 6 | 7:
                 self._world.break_node()
             case 8 | 9:
-                self._world.break_worker([self._saga, self._bank])
+                self._world.break_worker(self._kinds)
             case 10 | 11:
                 self._send_update()
             case 12 if self._dice.one_in(2):
@@ -95,6 +112,12 @@ class History:
             self._world.break_node()
         if self._start_with_signal(0, "join") != "started":
             self._messages.report("the first start has not started a run", 1)
+
+    def _send_signal(self):
+        number = next(self._messages.numbers)
+        self._run.signal(nudge, Numbered(number))
+        self._messages.on_signal(number, True)
+        self._world.note(f"signal {number}: sent")
 
     def _start_with_signal(self, variant, reuse):
         """Returns "started", "joined" or the refusal. The run's own input has the variant 0."""
@@ -142,7 +165,7 @@ class History:
             self._world.count("replaced runs")
             self._auditor.is_history_whole = False
             self._ledger.on_replacement(self._world.last_round)
-            self._messages.before_replacement()
+            self._messages.before_erasure(run)
         if (self._start_with_signal(0, "new") == "started") != must_start:
             self._ledger.broken.append("a start has ignored its policy")
 
@@ -171,8 +194,15 @@ class History:
             else:
                 self._messages.report("an update is never answered", number)
         run = self._auditor.describe()
-        self._messages.check_signals(run)
+        self._check_signals(run)
         self._messages.check_updates(run, self._auditor.is_history_whole)
+        self._messages.before_erasure(run)
+
+    def _check_signals(self, run):
+        letters = self._node.dead_letters(self._saga)
+        self._world.note(f"the dead letters are {[letter.body for letter in letters]}")
+        self._messages.on_dead_letters(letters)
+        self._messages.check_signals(run)
 
     def _reset(self):
         step = 1 + self._dice.below(self._auditor.describe().step_count)
@@ -201,7 +231,7 @@ class History:
         """Returns the number of effects so far for each function that gets a new key."""
         steps, effects = self._auditor.describe().steps, {}
         for step in plan.repeated:
-            if not step.same_key and step.name != "clean-up":
+            if not step.same_key and step.name not in ("clean-up", "diary/1"):
                 request = request_of(steps[step.number - 1])
                 self._ledger.on_repeat(request)
                 if step.kind == "function":

@@ -1,11 +1,13 @@
 """The workflow that runs a generated program, and the actor that it calls."""
 
 import asyncio
+import itertools
 from dataclasses import dataclass
 
 import posthorn
 from posthorn._client.blocking import complete
 
+from .diary import Note
 from .ledger import Request
 from .messages import answer_to
 from .world import seconds
@@ -52,7 +54,7 @@ def bank_kind(world):
     return Bank
 
 
-def saga_kind(world, bank):
+def saga_kind(world, bank, diary):
     idle_after, reuse = 0.3 if world.dice.one_in(2) else 60, world.dice.pick(["join", "refuse"])
 
     @posthorn.workflow("saga", idle_after=idle_after, reuse=reuse, signals=[nudge], updates=[inquiry])
@@ -63,20 +65,48 @@ def saga_kind(world, bank):
             await w.with_options(name="clean-up", **POLICY).step(world.clean_up, body)
             await w.sleep(1)
 
+        async def handle_update(asked):
+            await w.sleep(1 + asked.number % 4)
+            if answer_to(asked.number) == "declined":
+                raise posthorn.Reject("declined")
+            return asked.number
+
         if world.code.statements[id].cleans_up:
             w.on_cancel(clean_up)
-        await Interpreter(w, world, saga, bank).run(body)
+        if world.code.has_handlers and id == 0:
+            w.on_signal(nudge, lambda signal: world.messages.received.add(signal.number))
+            w.on_update(inquiry, handle_update)
+        await Interpreter(w, world, body, (saga, bank, diary)).run(body)
         return body
 
     return saga
 
 
 class Interpreter:
-    def __init__(self, w, world, saga, bank):
-        self._w, self._world, self._code, self._saga, self._bank = w, world, world.code, saga, bank
+    def __init__(self, w, world, body, kinds):
+        self._w, self._world, self._code, self._body = w, world, world.code, body
+        self._saga, self._bank, self._diary = kinds
+        self._note_numbers = itertools.count(1)
 
     async def run(self, request):
         statement = self._code.statements[request.id]
+        has_lock = statement.has_lock
+        if has_lock and statement.is_lock_new:
+            has_lock = self._world.is_deployed and self._w.version(f"lock {request.id}", 1) >= 1
+        if not has_lock:
+            await self._run_guarded(request, statement)
+            return
+        self._write_note(is_release=False)
+        try:
+            await self._run_guarded(request, statement)
+        finally:
+            self._write_note(is_release=True)
+
+    def _write_note(self, is_release):
+        note = Note(self._body.id, self._body.round, next(self._note_numbers), is_release)
+        self._w.send(self._diary.write, "1", note)
+
+    async def _run_guarded(self, request, statement):
         try:
             await self._run_unguarded(request, statement, [Request(id, request.round) for id in statement.parts])
         except* (posthorn.StepError, TimeoutError):
@@ -101,8 +131,20 @@ class Interpreter:
                 steps = {self._start(part): part for part in parts}
                 first = await self._w.any(*steps)
                 await self._finish(steps[first], first.result())
+            case "signal" | "update" if statement.is_raced:
+                wait = self._w.signal(nudge) if statement.op == "signal" else self._w.update(inquiry)
+                deadline = self._w.sleep(seconds(statement.time))
+                done, _ = await asyncio.wait([wait, deadline], return_when=asyncio.FIRST_COMPLETED)
+                await self._finish(request, wait.result() if wait in done else None)
             case _:
-                await self._finish(request, await self._start(request))
+                await self._finish(request, await self._outcome(request))
+
+    async def _outcome(self, request):
+        try:
+            return await self._start(request)
+        except posthorn.StepError:
+            self._world.ledger.on_failure(request)
+            raise
 
     async def _race(self, statement, parts):
         tasks = [asyncio.create_task(self.run(part)) for part in parts]
@@ -124,7 +166,8 @@ class Interpreter:
                 return w.update(inquiry, timeout=time)
             case "actor_call":
                 undo = posthorn.message(self._bank.book, request.undo) if self._code.compensates else None
-                return w.with_options(timeout=time, undo=undo).call(self._bank.book, "1", request)
+                steps = w.with_options(timeout=time, undo=undo, reconciles=statement.reconciles if undo else None)
+                return steps.call(self._bank.book, "1", request)
             case "child":
                 self._on_failure(request)
                 steps = w.with_options(timeout=time, reuse="new" if self._code.is_replaced else None)
@@ -140,7 +183,8 @@ class Interpreter:
             total_timeout=seconds(statement.time),
         )
         if statement.has_undo_option and self._code.compensates:
-            steps = steps.with_options(undo=self._function(request.undo, has_step_key=True), undo_options=POLICY)
+            undo = self._function(request.undo, has_step_key=True)
+            steps = steps.with_options(undo=undo, undo_options=POLICY, reconciles=statement.reconciles)
         elif statement.op != "buggy_step":
             self._on_failure(request)
         return steps.step(self._function(request))
@@ -151,6 +195,8 @@ class Interpreter:
             await self._answer(result, statement.time)
         if statement.op == "signal" and not result:
             raise posthorn.StepTimeoutError("no signal came", "nudge")
+        if statement.op == "signal":
+            self._world.messages.received.add(result.number)
         if statement.op not in ("sleep", "signal", "update"):
             self._world.ledger.on_success(request, result)
         if statement.op == "buggy_step":

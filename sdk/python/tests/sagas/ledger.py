@@ -40,6 +40,7 @@ class Call:
     has_cleaned_up: bool = False
     """The run with this body has begun its clean-up."""
     has_succeeded: bool = False
+    has_failed: bool = False
     is_compensated: bool = False
     is_undone_by_parent: bool = False
     has_late_attempt: bool = False
@@ -53,6 +54,7 @@ class Ledger:
     def __init__(self, code):
         self.broken = []
         self._compensates = code.compensates
+        self._is_undone_at_once = code.is_undone_at_once
         self._statements = code.statements
         self._owners = {}
         self._decisions = {}
@@ -71,6 +73,14 @@ class Ledger:
             self.report("a step got the result of an undone round", request)
         if self._statements[request.id].op not in ("child", "actor_call"):
             self._check_effect(self.call(request))
+
+    def on_failure(self, request):
+        """The code has seen the failure of a step. The effects of the actor are known only at an audit."""
+        own = self.call(request)
+        is_due = self._is_undone_at_once(request.id) and self._statements[request.id].op != "actor_call"
+        if is_due and own.is_in_effect and not (own.has_failed or own.is_compensated or own.is_unknown):
+            self.report("the code has seen a failure before its undo", request)
+        own.has_failed = True
 
     def on_attempt(self, key, request, step_key=None):
         """`step_key` is set for the option `undo`."""
@@ -101,7 +111,8 @@ class Ledger:
         for one in self._inside(body):
             one.is_cleaned = True
         for one in self._walk(body, is_leaf=lambda id: self._statements[id].op == "child"):
-            if one.is_compensated and not one.is_unknown:
+            may_be_undone = self._is_undone_at_once(one.request.id) and not one.has_succeeded
+            if one.is_compensated and not one.is_unknown and not may_be_undone:
                 self.report("a compensation came before the clean-up", body)
 
     def check_cleanup(self, body, is_expected):
@@ -144,6 +155,13 @@ class Ledger:
             has_undo = self._compensates and (self._statements[one.request.id].op != "buggy_step" or one.has_stopped)
             if one.is_in_effect and has_undo and not one.is_unknown and one.request.id not in named:
                 self.report("an effect is neither undone nor named", one.request)
+
+    def check_kept(self, body, kept):
+        """The run with this body has completed in this round, and has received or named these statements."""
+        for one in self._walk(body, is_leaf=lambda id: self._statements[id].op == "child"):
+            id = one.request.id
+            if one.is_in_effect and self._is_undone_at_once(id) and not one.is_unknown and id not in kept:
+                self.report("an effect is neither kept nor undone", one.request)
 
     def check_at_end(self):
         for one in self._calls.values():

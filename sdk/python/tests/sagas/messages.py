@@ -16,7 +16,10 @@ def _numbers_read(run, kind):
 class MessageLedger:
     def __init__(self, broken):
         self.numbers = itertools.count(1)
+        self.received = set()
+        """The code has got these signals."""
         self._broken = broken
+        self._dead = set()
         self._owed = set()
         self._refused = set()
         self._replies = {}
@@ -28,11 +31,16 @@ class MessageLedger:
         (self._owed if is_accepted else self._refused).add(number)
 
     def before_retry(self, run):
-        """A retry may erase the signals that the run has read."""
+        """A compensated run starts again, and gets its signals again. Any other retry may erase a signal step."""
+        if not any(step.kind == "compensate" for step in run.steps):
+            self.before_erasure(run)
+
+    def before_erasure(self, run):
+        """The run has handled the signals that it has read. It still owes the others."""
         self._owed.difference_update(_numbers_read(run, "signal"))
 
-    def before_replacement(self):
-        self._owed.clear()
+    def on_dead_letters(self, letters):
+        self._dead.update(letter.body["number"] for letter in letters if letter.type == "nudge")
 
     def on_reply(self, number, reply):
         """`reply` is the number in the answer, or the text of an error."""
@@ -43,14 +51,24 @@ class MessageLedger:
             self.report(f"an update got the wrong reply {reply}", number)
 
     def check_signals(self, run):
-        kept = _numbers_read(run, "signal") + Counter(signal.body["number"] for signal in run.unread_signals)
-        for number in self._owed.difference(kept):
+        """`run` is None once it is erased."""
+        read = _numbers_read(run, "signal") if run else Counter()
+        kept = read + Counter(signal.body["number"] for signal in (run.unread_signals if run else ()))
+        for number in self._owed.difference(kept, self._dead):
             self.report("a signal is lost", number)
+        for number in set(read).difference(self.received, self._dead):
+            self.report("a signal has not reached the code", number)
         for number, count in kept.items():
             if count > 1:
                 self.report("a signal came twice", number)
             if number in self._refused:
                 self.report("a refused start has delivered its signal", number)
+
+    def check_handlers(self, run):
+        """The run has completed. Its handler takes one update at a time, so only the last can be unanswered."""
+        taken = list(_numbers_read(run, "update"))
+        if len(taken) > sum(step.kind == "answer" for step in run.steps):
+            self.report("a run has completed before its handler", taken[-1])
 
     def check_updates(self, run, is_whole):
         """The history is whole unless the run was retried, reset or replaced."""

@@ -44,6 +44,14 @@ class Statement:
     """Its functions are `def`, and run in threads."""
     cancels_tasks: bool = False
     """A race cancels its losers, `all` is a TaskGroup, and a sequence has its time as an `asyncio.timeout`."""
+    reconciles: bool = False
+    """Its `undo` runs only if the run fails or is cancelled."""
+    is_raced: bool = False
+    """A signal or an update races a sleep, instead of having a timeout."""
+    has_lock: bool = False
+    """It takes a lock, and releases it in `finally`."""
+    is_lock_new: bool = False
+    """The first deploy adds its lock, behind a version guard."""
     parts: list[int] = field(default_factory=list)
 
 
@@ -56,16 +64,43 @@ class Program:
     """Each step, call and child has a compensation, or none has."""
     is_replaced: bool = False
     """Starts with the policy `new` replace the run and its children."""
+    has_handlers: bool = False
+    """Handlers take the signals and updates of the outermost run."""
+
+    def is_undone_at_once(self, id):
+        """Returns whether this statement is undone as soon as the code cannot get its success."""
+        one = self.statements[id]
+        has_undo = one.op == "actor_call" or (one.op in ("step", "slow_step") and one.has_undo_option)
+        return self.compensates and has_undo and not one.reconciles
 
 
 def generate(dice, styles):
-    """`styles` makes the choices that only Python has."""
+    """`styles` makes the choices that leave the shape of the program as it is."""
     code = Program([], compensates=not dice.one_in(4))
     _add(code, dice, "sequence", 0)
     code.is_replaced = dice.one_in(4)
     for statement in code.statements[1:]:
         statement.is_blocking, statement.cancels_tasks = styles.one_in(2), styles.one_in(2)
+    code.has_handlers = styles.one_in(4)
+    for statement in code.statements:
+        statement.reconciles, statement.is_raced = styles.one_in(5), styles.one_in(2)
+        if code.has_handlers and statement.op in ("signal", "update"):
+            statement.op = "sleep"
+    if styles.one_in(2):
+        _add_locks(code, styles, 0)
+        # The bug would pass through `finally`.
+        code.statements[0].has_lock &= code.statements[1].op != "buggy_step"
     return code
+
+
+def _add_locks(code, dice, id):
+    """A branch beside others gets none, because its run may end without it."""
+    one = code.statements[id]
+    one.has_lock, one.is_lock_new = one.op != "buggy_step" and dice.one_in(2), dice.one_in(4)
+    # A child that releases a lock at its cancellation has cleaned up, so its retry needs a new round.
+    if one.op == "sequence" or (one.op == "child" and code.compensates):
+        for part in one.parts:
+            _add_locks(code, dice, part)
 
 
 def _add(code, dice, op, depth):

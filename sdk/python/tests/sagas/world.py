@@ -2,11 +2,13 @@
 
 import asyncio
 from contextlib import suppress
+from dataclasses import replace
 
 import posthorn
 from posthorn._duration import date_of
 
 from .ledger import Ledger
+from .messages import MessageLedger
 from .program import Dice, generate
 
 FAULT_POINTS = [
@@ -34,10 +36,14 @@ def seconds(milliseconds):
 class World:
     def __init__(self, seed, nodes, seen):
         self.dice = Dice(seed)
-        self.code = generate(self.dice, Dice(f"styles {seed}"))
+        self.styles = Dice(f"styles {seed}")
+        self.code = generate(self.dice, self.styles)
         self.ledger = Ledger(self.code)
+        self.messages = MessageLedger(self.ledger.broken)
         self.log = [f"{id}: {statement}" for id, statement in enumerate(self.code.statements)]
+        self.log.append(str(replace(self.code, statements=[])))
         self.node = None
+        self.is_deployed = False
         self.has_bug = True
         self.is_outage = False
         self.last_round = 0
@@ -122,7 +128,7 @@ class World:
     def break_worker(self, kinds):
         if self.dice.one_in(4):
             self.count("deploys")
-            self._has_lost_worker = True
+            self._has_lost_worker = self.is_deployed = True
             self.node.deploy(kinds)
         else:
             self._kill_worker(self.node)

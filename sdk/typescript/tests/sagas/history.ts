@@ -10,10 +10,11 @@ import {
   type UndoContext,
 } from 'posthorn';
 import { type TestNode, type TestOptions, testNode } from 'posthorn/testing';
-import { bankKind, inquiry, nudge, sagaKind, type World } from './interpreter.js';
+import { checkDiary, checkLocks, diaryKind, type Note, notesOf } from './diary.js';
+import { bankKind, inquiry, type Numbered, nudge, sagaKind, type World } from './interpreter.js';
 import { Ledger, type Request } from './ledger.js';
 import { MessageLedger } from './messages.js';
-import { Dice, generate, type Program } from './program.js';
+import { addStyles, Dice, generate, type Program } from './program.js';
 
 const faultPoints = [
   'publish.received',
@@ -31,9 +32,12 @@ const faultPoints = [
 ];
 /** This is longer than a run waits for a cancelled step. */
 const longDelay = 70_000;
+/** An ended run is kept for seven days. */
+const pastRetention = 8 * 86_400_000;
 
 export class History implements World {
   hasBug = true;
+  isDeployed = false;
   readonly log: string[] = [];
   readonly #dice: Dice;
   readonly #code: Program;
@@ -41,6 +45,7 @@ export class History implements World {
   readonly #messages: MessageLedger;
   readonly #updates: number[] = [];
   readonly #bank;
+  readonly #diary;
   readonly #saga;
   #node!: TestNode;
   #effectsBeforeReset = new Map<string, number>();
@@ -59,11 +64,14 @@ export class History implements World {
     private readonly seen = new Map<string, number>(),
   ) {
     this.#dice = new Dice(options.seed);
-    this.#code = generate(this.#dice);
+    const styles = new Dice(options.seed + 2 ** 31);
+    this.#code = addStyles(generate(this.#dice), styles);
     this.#ledger = new Ledger(this.#code);
     this.#messages = new MessageLedger(this.#ledger.broken);
     this.#bank = bankKind(this.#dice, this);
-    this.#saga = sagaKind(this.#code, this.#dice, this, this.#bank);
+    this.#diary = diaryKind(styles);
+    this.#saga = sagaKind(this.#code, this.#dice, this, { bank: this.#bank, diary: this.#diary });
+    this.log.push(JSON.stringify({ ...this.#code, statements: undefined }));
     this.log.push(...this.#code.statements.map((one, id) => `${id}: ${JSON.stringify(one)}`));
   }
 
@@ -77,7 +85,7 @@ export class History implements World {
       concurrency: dice.oneIn(4) ? { steps: 1 } : {},
     };
     // A retry needs the code, and so may wait a minute for the lost workers of its release after each restart.
-    this.#node = await testNode([this.#saga, this.#bank], { ...this.options, ...tuning, log, timeout: '5m' });
+    this.#node = await testNode(this.#kinds(), { ...this.options, ...tuning, log, timeout: '5m' });
     try {
       if (dice.oneIn(3)) await this.#node.startWorker();
       await this.#start();
@@ -96,6 +104,7 @@ export class History implements World {
       await this.#audit(true);
       await this.#checkMessages();
       this.#ledger.checkAtEnd();
+      if (!this.options.nodes) await this.#checkErasure();
       this.#note(await this.#node.fingerprint());
     } catch (error) {
       this.#ledger.broken.add(String(error));
@@ -116,6 +125,14 @@ export class History implements World {
 
   onSuccess(request: Request, result: Request): void {
     this.#ledger.onSuccess(request, result);
+  }
+
+  onFailure(request: Request): void {
+    this.#ledger.onFailure(request);
+  }
+
+  onSignal({ number }: Numbered): void {
+    this.#messages.received.add(number);
   }
 
   cleanUp(body: Request): void {
@@ -165,7 +182,7 @@ export class History implements World {
   async #disturb(): Promise<void> {
     const choice = this.#dice.below(16);
     if (choice === 0) this.#isOutage = !this.#isOutage;
-    else if (choice === 1) await this.#run(0).signal(nudge, { number: this.#messages.nextNumber() });
+    else if (choice === 1) await this.#sendSignal();
     else if (choice === 2) await this.#joinWithSignal();
     else if (choice === 3 && this.#dice.oneIn(2)) await this.#cancel();
     else if (choice === 4 || choice === 5) await this.#retry();
@@ -181,6 +198,13 @@ export class History implements World {
     if (this.#dice.oneIn(2)) await this.#breakNode();
     if ((await this.#startWithSignal(0, 'join')) !== 'started')
       this.#messages.report('the first start has not started a run', 1);
+  }
+
+  async #sendSignal(): Promise<void> {
+    const number = this.#messages.nextNumber();
+    await this.#run(0).signal(nudge, { number });
+    this.#messages.onSignal(number, true);
+    this.#note(`signal ${number}: sent`);
   }
 
   /** Returns "started", "joined" or the refusal. The run's own input has the variant 0. */
@@ -227,7 +251,7 @@ export class History implements World {
       this.#count('replaced runs');
       this.#isHistoryWhole = false;
       this.#ledger.onReplacement(this.#lastRound);
-      this.#messages.beforeReplacement();
+      this.#messages.beforeErasure(run);
     }
     if (((await this.#startWithSignal(0, 'new')) === 'started') !== mustStart)
       this.#ledger.broken.add('a start has ignored its policy');
@@ -256,8 +280,29 @@ export class History implements World {
       else this.#messages.report('an update is never answered', number);
     }
     const run = (await this.#describe(0))!;
-    this.#messages.checkSignals(run);
+    await this.#checkSignals(run);
     this.#messages.checkUpdates(run, this.#isHistoryWhole);
+    this.#messages.beforeErasure(run);
+  }
+
+  async #checkSignals(run: RunDescription | undefined): Promise<void> {
+    const letters = await this.#node.deadLetters(this.#saga);
+    this.#note(`the dead letters are ${JSON.stringify(letters.map(letter => letter.body))}`);
+    this.#messages.onDeadLetters(letters);
+    this.#messages.checkSignals(run);
+  }
+
+  async #checkErasure(): Promise<void> {
+    await this.#node.stopWorker();
+    await this.#node.restart({ downFor: pastRetention });
+    await this.#node.advance(pastRetention + 5000);
+    await this.#node.startWorker();
+    if (!(await this.#describe(0))) {
+      this.#count('erased runs');
+      await this.#checkSignals(undefined);
+    }
+    const run = await this.#node.start(this.#saga, '0', { id: 0, round: 0 }).catch(ignoring('rejected'));
+    if (run?.started) this.#ledger.broken.add('a name has started a second run');
   }
 
   async #reset(): Promise<void> {
@@ -268,7 +313,7 @@ export class History implements World {
     const { steps } = (await this.#describe(0))!;
     const effects = new Map<string, number>();
     for (const { number, kind, name, same_key } of plan.repeated) {
-      if (same_key || name === 'clean-up') continue;
+      if (same_key || name === 'clean-up' || name === 'diary/1') continue;
       const request = requestOf(steps[number - 1]!);
       this.#ledger.onRepeat(request);
       if (kind === 'function') effects.set(name, this.#ledger.call(request).effects);
@@ -308,7 +353,12 @@ export class History implements World {
     if (!this.#dice.oneIn(4)) return this.#killWorker();
     this.#count('deploys');
     this.#hasLostWorker = true;
-    await this.#node.deploy([this.#saga, this.#bank]);
+    this.isDeployed = true;
+    await this.#node.deploy(this.#kinds());
+  }
+
+  #kinds() {
+    return [this.#saga, this.#bank, this.#diary];
   }
 
   #killWorker(): Promise<void> {
@@ -357,7 +407,12 @@ export class History implements World {
     this.#note(`the bank has ${JSON.stringify(entries)}`);
     this.#landRequests();
     this.#ledger.onBankEntries(entries);
-    if (isFinal) this.#count(runs.get(0)!.state);
+    if (isFinal) {
+      this.#count(runs.get(0)!.state);
+      const notes = (await this.#node.state<{ notes: Note[] }>(this.#diary, '1'))?.notes ?? [];
+      this.#note(`the diary has ${JSON.stringify(notes)}`);
+      checkDiary(this.#ledger, notes, [...runs.values()].flatMap(notesOf));
+    }
     for (const [id, run] of runs) {
       this.#note(runInWords(run));
       // A run that is cancelled before a worker has seen it has no round.
@@ -372,15 +427,30 @@ export class History implements World {
     const named = new Set(run.failed_compensations.map(step => requestOf(step).id));
     if ((named.size === 0) === (run.state === 'compensation_failed'))
       ledger.report('a state hides a failed compensation', body);
-    if (run.state !== 'completed') ledger.checkUndone(body, named);
+    // A run that completes after an undo was given up has the state `compensation_failed`.
+    const hasCompleted = !run.failure;
+    if (hasCompleted) this.#auditCompleted(body, run, named);
+    else ledger.checkUndone(body, named);
     for (let round = 1; body.id === 0 && round < body.round; round++) ledger.checkUndone({ id: 0, round });
-    if (run.state === 'completed' || run.state === 'failed') ledger.checkCleanup(body, false);
+    const hasReturned = hasCompleted || run.state === 'failed';
+    if (hasReturned) ledger.checkCleanup(body, false);
+    const hasCleanedUp = run.state === 'cancelled' && this.#isHistoryWhole && !run.failure?.includes('was skipped');
+    if (hasCleanedUp || hasReturned) checkLocks(ledger, body, notesOf(run));
     for (const step of run.steps) this.#auditStep(body, run, step);
+  }
+
+  #auditCompleted(body: Request, run: RunDescription, named: ReadonlySet<number>): void {
+    const kept = run.steps.filter(({ kind, state }) => state === 'done' && (kind === 'function' || kind === 'ask'));
+    // After a late reply, the run waits for its undo.
+    if (run.waits_for.length === 0)
+      this.#ledger.checkKept(body, new Set([...named, ...kept.map(step => requestOf(step).id)]));
+    if (this.#code.hasHandlers && this.#isHistoryWhole) this.#messages.checkHandlers(run);
   }
 
   #auditStep(body: Request, run: RunDescription, step: StepDescription): void {
     const [ledger, isDone] = [this.#ledger, step.state === 'done'];
-    if (step.kind === 'on_cancel' && run.state === 'cancelled' && (isDone || this.#isHistoryWhole))
+    const isCleanup = step.kind === 'on_cancel' && this.#code.statements[body.id]!.cleansUp;
+    if (isCleanup && run.state === 'cancelled' && (isDone || this.#isHistoryWhole))
       ledger.checkCleanup(body, !run.failure?.includes('was skipped'));
     if (!this.#code.isReplaced && step.failure?.includes('another input'))
       ledger.report('a retry or a reset counts as a reused id', body);

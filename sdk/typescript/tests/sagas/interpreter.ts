@@ -14,14 +14,18 @@ import {
   type WorkflowContext,
   workflow,
 } from 'posthorn';
+import type { diaryKind } from './diary.js';
 import type { Request } from './ledger.js';
 import type { Dice, Program } from './program.js';
 
 /** The workflow's view of the test. A replay reports its successes again. */
 export interface World {
   hasBug: boolean;
+  isDeployed: boolean;
   nextRound(): number;
   onSuccess(request: Request, result: Request): void;
+  onFailure(request: Request): void;
+  onSignal(signal: Numbered): void;
   attempt(context: StepContext, request: Request): Promise<Request>;
   cleanUp(body: Request): void;
   /** Returns how long a slow request takes. */
@@ -59,15 +63,43 @@ export function bankKind(dice: Dice, world: World) {
   });
 }
 
-export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnType<typeof bankKind>) {
+type WriteNote = (isRelease: boolean) => void;
+type Actors = { bank: ReturnType<typeof bankKind>; diary: ReturnType<typeof diaryKind> };
+
+export function sagaKind(code: Program, dice: Dice, world: World, { bank, diary }: Actors) {
   const policy = { attempts: 4, retryMin: 400 };
   const options = { idleAfter: dice.oneIn(2) ? 300 : 60_000, reuse: dice.pick(['join', 'refuse'] as const) };
   const saga: Workflow<Request, Request> = workflow('saga', options, async (w, { id, round: given }: Request) => {
     const round = w.run('round', () => (id === 0 ? world.nextRound() : given));
     if (code.statements[id]!.cleansUp) w.onCancel(() => cleanUp(w, { id, round }));
-    await guarded(id, run(w, { id, round }));
+    if (code.hasHandlers && id === 0) {
+      w.onSignal(nudge, signal => world.onSignal(signal));
+      w.onUpdate(inquiry, asked => handleUpdate(w, asked));
+    }
+    let number = 0;
+    await locked(w, { id, round }, isRelease => w.send(diary, '1').write({ id, round, number: ++number, isRelease }));
     return { id, round };
   });
+
+  async function handleUpdate(w: WorkflowContext, { number }: Numbered): Promise<number> {
+    await w.sleep(1000 * (1 + (number % 4)));
+    if (isDeclined(number)) throw reject('declined');
+    return number;
+  }
+
+  async function locked(w: WorkflowContext, request: Request, writeNote: WriteNote): Promise<void> {
+    const { hasLock, isLockNew } = code.statements[request.id]!;
+    if (!hasLock || (isLockNew && !(world.isDeployed && w.version(`lock ${request.id}`, 1) >= 1)))
+      return guarded(request.id, run(w, request, writeNote));
+    writeNote(false);
+    const remove = w.onCancel(() => writeNote(true));
+    try {
+      await guarded(request.id, run(w, request, writeNote));
+    } finally {
+      remove();
+      writeNote(true);
+    }
+  }
 
   async function cleanUp(w: WorkflowContext, body: Request): Promise<void> {
     await w.step('clean-up', () => world.cleanUp(body), policy);
@@ -89,10 +121,10 @@ export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnTy
     }
   }
 
-  async function run(w: WorkflowContext, request: Request): Promise<void> {
-    const { op, parts } = code.statements[request.id]!;
+  async function run(w: WorkflowContext, request: Request, writeNote: WriteNote): Promise<void> {
+    const { op, parts, isRaced, time } = code.statements[request.id]!;
     const inner = parts.map(id => ({ id, round: request.round }));
-    const runPart = (part: Request) => guarded(part.id, run(w, part));
+    const runPart = (part: Request) => locked(w, part, writeNote);
     if (op === 'sequence') {
       for (const part of inner) await runPart(part);
     } else if (op === 'all') {
@@ -102,25 +134,39 @@ export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnTy
     } else if (op === 'any') {
       const first = await w.any(inner.map(part => start(w, part)));
       await finish(w, inner[first.key]!, first.value);
+    } else if (isRaced && (op === 'signal' || op === 'update')) {
+      const wait = op === 'signal' ? w.signal(nudge) : w.update(inquiry);
+      await finish(w, request, await Promise.race([wait, w.sleep(time!)]));
     } else {
-      await finish(w, request, await start(w, request));
+      await finish(w, request, await outcome(w, request));
+    }
+  }
+
+  async function outcome(w: WorkflowContext, request: Request): Promise<unknown> {
+    try {
+      return await start(w, request);
+    } catch (error) {
+      if (error instanceof StepError) world.onFailure(request);
+      throw error;
     }
   }
 
   function start(w: WorkflowContext, request: Request): Step<unknown> {
-    const { op, time: within, attempts, hasUndoOption, attemptTimeout: timeout } = code.statements[request.id]!;
+    const statement = code.statements[request.id]!;
+    const { op, time: within, attempts, hasUndoOption, reconciles, attemptTimeout: timeout } = statement;
     if (op === 'sleep') return w.sleep(within!);
     if (op === 'signal') return w.signal(nudge, { within });
     if (op === 'update') return w.update(inquiry, { within });
     if (op === 'actorCall') {
       const undo = { ...request, isUndo: true };
-      return w.call(bank, '1').book(request, { within, undo: code.compensates ? b => b.book(undo) : undefined });
+      const call = w.call(bank, '1');
+      return call.book(request, code.compensates ? { within, undo: b => b.book(undo), reconciles } : { within });
     }
     if (op === 'child' || (op !== 'buggyStep' && !hasUndoOption)) onFailure(w, request);
     const reuse = code.isReplaced ? 'new' : undefined;
     if (op === 'child')
       return w.child(saga, `${request.id + 1}`, { ...request, id: request.id + 1 }, { within, reuse });
-    const undo = code.compensates && hasUndoOption ? { undo: undoOf(request), undoPolicy: policy } : {};
+    const undo = code.compensates && hasUndoOption ? { undo: undoOf(request), undoPolicy: policy, reconciles } : {};
     return w.step(JSON.stringify(request), context => world.attempt(context, request), {
       ...policy,
       attempts,
@@ -134,7 +180,8 @@ export function sagaKind(code: Program, dice: Dice, world: World, bank: ReturnTy
     const { op, time } = code.statements[request.id]!;
     if (op === 'update') return answer(w, time!, result as UpdateRequest<Numbered, number> | undefined);
     if (op === 'signal' && !result) throw new StepError('no signal came', 'nudge', 'timeout');
-    if (op === 'sleep' || op === 'signal') return;
+    if (op === 'signal') return world.onSignal(result as Numbered);
+    if (op === 'sleep') return;
     world.onSuccess(request, result as Request);
     if (op !== 'buggyStep') return;
     onFailure(w, request);

@@ -1,6 +1,6 @@
 // The outside system. It deduplicates by key, as a payment provider does, and checks the promises of docs/services/workflows.md.
 
-import type { Program } from './program.js';
+import { isUndoneAtOnce, type Program } from './program.js';
 
 /** A *round* is one pass of the outermost run from its beginning. */
 export interface Request {
@@ -18,6 +18,7 @@ class Call {
   hasCleanedUp = false;
   stands = false;
   hasSucceeded = false;
+  hasFailed = false;
   isCompensated = false;
   isUndoneByParent = false;
   hasLateAttempt = false;
@@ -48,6 +49,15 @@ export class Ledger {
     this.call(request).hasSucceeded = true;
     if (result.round !== request.round) this.report('a step got the result of an undone round', request);
     if (op !== 'child' && op !== 'actorCall') this.#checkEffect(this.call(request));
+  }
+
+  /** The code has seen the failure of a step. The effects of the actor are known only at an audit. */
+  onFailure(request: Request): void {
+    const own = this.call(request);
+    const isDue = isUndoneAtOnce(this.code, request.id) && this.code.statements[request.id]!.op !== 'actorCall';
+    if (isDue && own.stands && !(own.hasFailed || own.isCompensated || own.isUnknown))
+      this.report('the code has seen a failure before its undo', request);
+    own.hasFailed = true;
   }
 
   /** `stepKey` is set for the option `undo`. */
@@ -83,16 +93,12 @@ export class Ledger {
   }
 
   onCleanup(body: Request): void {
-    const { statements } = this.code;
     this.call(body).hasCleanedUp = true;
     for (const one of this.#inside(body)) one.isCleaned = true;
-    for (
-      let { id } = body;
-      id < statements[body.id]!.end;
-      id = statements[id]!.op === 'child' ? statements[id]!.end : id + 1
-    ) {
-      const one = this.call({ id, round: body.round });
-      if (one.isCompensated && !one.isUnknown) this.report('a compensation came before the clean-up', body);
+    for (const one of this.#ownCalls(body)) {
+      const mayBeUndone = isUndoneAtOnce(this.code, one.request.id) && !one.hasSucceeded;
+      if (one.isCompensated && !one.isUnknown && !mayBeUndone)
+        this.report('a compensation came before the clean-up', body);
     }
   }
 
@@ -143,6 +149,14 @@ export class Ledger {
     }
   }
 
+  /** The run with this body has completed in this round, and has received or named these statements. */
+  checkKept(body: Request, kept: ReadonlySet<number>): void {
+    for (const { request, stands, isUnknown } of this.#ownCalls(body)) {
+      if (stands && isUndoneAtOnce(this.code, request.id) && !isUnknown && !kept.has(request.id))
+        this.report('an effect is neither kept nor undone', request);
+    }
+  }
+
   checkAtEnd(): void {
     for (const one of this.#calls.values()) {
       if (one.overlapsCleanup && !one.isUnknown) this.report('a step went on during the clean-up', one.request);
@@ -157,6 +171,13 @@ export class Ledger {
 
   #checkEffect(call: Call): void {
     if (call.hasSucceeded && call.effects === 0) this.report('a step succeeded without an effect', call.request);
+  }
+
+  /** Leaves out the calls of the run's children. */
+  *#ownCalls({ id: body, round }: Request): Generator<Call> {
+    const { statements } = this.code;
+    for (let id = body; id < statements[body]!.end; id = statements[id]!.op === 'child' ? statements[id]!.end : id + 1)
+      yield this.call({ id, round });
   }
 
   /** The compensation of a child undoes all of its calls. */

@@ -1,6 +1,7 @@
 // Checks the signals and updates of the outermost run. This is a port of tests/simulator/saga_messages.hpp.
 
 import type { RunDescription } from 'posthorn';
+import type { TakenMessage } from 'posthorn/testing';
 import { isDeclined, type Numbered } from './interpreter.js';
 
 const answerTo = (number: number) => (isDeclined(number) ? 'declined' : `${number}`);
@@ -12,6 +13,9 @@ function numbersRead(run: RunDescription, kind: string): number[] {
 }
 
 export class MessageLedger {
+  /** The code has got these signals. */
+  readonly received = new Set<number>();
+  readonly #dead = new Set<number>();
   readonly #owed = new Set<number>();
   readonly #refused = new Set<number>();
   readonly #replies = new Map<number, string>();
@@ -27,13 +31,18 @@ export class MessageLedger {
     (isAccepted ? this.#owed : this.#refused).add(number);
   }
 
-  /** A retry may erase the signals that the run has read. */
+  /** A compensated run starts again, and gets its signals again. Any other retry may erase a signal step. */
   beforeRetry(run: RunDescription): void {
+    if (!run.steps.some(step => step.kind === 'compensate')) this.beforeErasure(run);
+  }
+
+  /** The run has handled the signals that it has read. It still owes the others. */
+  beforeErasure(run: RunDescription): void {
     for (const number of numbersRead(run, 'signal')) this.#owed.delete(number);
   }
 
-  beforeReplacement(): void {
-    this.#owed.clear();
+  onDeadLetters(letters: readonly TakenMessage[]): void {
+    for (const { type, body } of letters) if (type === 'nudge') this.#dead.add((body as Numbered).number);
   }
 
   /** `reply` is the number in the answer, or an error. */
@@ -44,12 +53,25 @@ export class MessageLedger {
       this.report(`an update got the wrong reply ${reply}`, number);
   }
 
-  checkSignals(run: RunDescription): void {
-    const kept = [...numbersRead(run, 'signal'), ...run.unread_signals.map(numberIn)];
-    for (const number of this.#owed) if (!kept.includes(number)) this.report('a signal is lost', number);
+  /** `run` is undefined once it is erased. */
+  checkSignals(run: RunDescription | undefined): void {
+    const read = run ? numbersRead(run, 'signal') : [];
+    const kept = [...read, ...(run?.unread_signals ?? []).map(numberIn)];
+    for (const number of this.#owed)
+      if (!kept.includes(number) && !this.#dead.has(number)) this.report('a signal is lost', number);
+    for (const number of read)
+      if (!this.received.has(number) && !this.#dead.has(number))
+        this.report('a signal has not reached the code', number);
     for (const number of repeatedIn(kept)) this.report('a signal came twice', number);
     for (const number of kept)
       if (this.#refused.has(number)) this.report('a refused start has delivered its signal', number);
+  }
+
+  /** The run has completed. Its handler takes one update at a time, so only the last can be unanswered. */
+  checkHandlers(run: RunDescription): void {
+    const taken = numbersRead(run, 'update');
+    if (taken.length > run.steps.filter(step => step.kind === 'answer').length)
+      this.report('a run has completed before its handler', taken.at(-1)!);
   }
 
   /** The history is whole unless the run was retried, reset or replaced. */

@@ -40,6 +40,14 @@ export interface Statement {
   attempts: number;
   /** It is the body of a run that has clean-up code. */
   cleansUp: boolean;
+  /** Its `undo` runs only if the run fails or is cancelled. */
+  reconciles?: boolean;
+  /** A signal or an update races a sleep, instead of having a timeout. */
+  isRaced?: boolean;
+  /** It takes a lock, and releases it in `finally` or at a cancellation. */
+  hasLock?: boolean;
+  /** The first deploy adds its lock, behind a version guard. */
+  isLockNew?: boolean;
   parts: number[];
   /** The statements inside of it have the ids from its own up to this one. */
   end: number;
@@ -51,7 +59,40 @@ export interface Program {
   compensates: boolean;
   /** Starts with the policy `new` replace the run and its children. */
   isReplaced: boolean;
+  /** Handlers take the signals and updates of the outermost run. */
+  hasHandlers?: boolean;
   statements: Statement[];
+}
+
+/** Returns whether this statement is undone as soon as the code cannot get its success. */
+export function isUndoneAtOnce(code: Program, id: number): boolean {
+  const { op, hasUndoOption, reconciles } = code.statements[id]!;
+  const hasUndo = op === 'actorCall' || ((op === 'step' || op === 'slowStep') && hasUndoOption);
+  return code.compensates && hasUndo && !reconciles;
+}
+
+/** Makes the choices that leave the shape of the program as it is. */
+export function addStyles(code: Program, dice: Dice): Program {
+  code.hasHandlers = dice.oneIn(4);
+  for (const one of code.statements) {
+    one.reconciles = dice.oneIn(5);
+    one.isRaced = dice.oneIn(2);
+    if (code.hasHandlers && (one.op === 'signal' || one.op === 'update')) one.op = 'sleep';
+  }
+  if (dice.oneIn(2)) addLocks(code, dice, 0);
+  // The bug would pass through `finally`.
+  if (code.statements[1]!.op === 'buggyStep') code.statements[0]!.hasLock = false;
+  return code;
+}
+
+/** A branch beside others gets none, because its run may end without it. */
+function addLocks(code: Program, dice: Dice, id: number): void {
+  const one = code.statements[id]!;
+  one.hasLock = one.op !== 'buggyStep' && dice.oneIn(2);
+  one.isLockNew = dice.oneIn(4);
+  // A child that releases a lock at its cancellation has cleaned up, so its retry needs a new round.
+  if (one.op === 'sequence' || (one.op === 'child' && code.compensates))
+    for (const part of one.parts) addLocks(code, dice, part);
 }
 
 export function generate(dice: Dice): Program {
