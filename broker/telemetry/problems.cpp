@@ -207,6 +207,13 @@ void problem_list::begin(problem_kind what, const std::string& path, std::string
   }
 }
 
+void problem_list::set_held_count(problem_kind what, const std::string& path, std::uint64_t count) {
+  const std::lock_guard guard{mutex_};
+  const auto found = entries_.find({what, path});
+  if (found != entries_.end() && std::exchange(found->second.held_count, count) != count)
+    version_.fetch_add(1, std::memory_order_relaxed);
+}
+
 void problem_list::end(problem_kind what, const std::string& path) {
   const std::lock_guard guard{mutex_};
   if (entries_.empty() || entries_.erase({what, path}) == 0) return;
@@ -241,13 +248,23 @@ std::uint64_t problem_list::count_under(std::span<const problem_kind> kinds,
   return out;
 }
 
+namespace {
+
+std::string held_messages_text(std::uint64_t count) {
+  if (count == 0) return {};
+  return "; " + std::to_string(count) +
+         (count == 1 ? " later message of the same sender waits" : " later messages of the same sender wait");
+}
+
+}  // namespace
+
 std::vector<problem> problem_list::of(problem_kind what) const {
   const std::lock_guard guard{mutex_};
   std::vector<problem> out;
   for (auto at = entries_.lower_bound({what, ""}); at != entries_.end() && at->first.first == what; ++at)
     out.push_back({.what = what,
                    .path = at->first.second,
-                   .reason = at->second.reason,
+                   .reason = at->second.reason + held_messages_text(at->second.held_count),
                    .since = at->second.since,
                    .cause = at->second.cause});
   return out;
@@ -256,10 +273,12 @@ std::vector<problem> problem_list::of(problem_kind what) const {
 std::vector<problem> problem_list::by_reason() const {
   const std::lock_guard guard{mutex_};
   std::map<std::pair<problem_kind, std::string>, problem> reasons;
+  std::map<const problem*, std::uint64_t> held_counts;
   for (const auto& [key, known] : entries_) {
     const auto [same, is_new] = reasons.try_emplace(
         {key.first, kernel_of(known.reason)}, problem{key.first, key.second, known.reason, known.since});
     same->second.cause = known.cause;
+    if (known.held_count != 0) held_counts[&same->second] += known.held_count;
     if (is_new) continue;
     ++same->second.count;
     if (known.since < same->second.since) {
@@ -270,7 +289,10 @@ std::vector<problem> problem_list::by_reason() const {
   }
   std::vector<problem> out;
   out.reserve(reasons.size());
-  for (auto& [key, one] : reasons) out.push_back(std::move(one));
+  for (auto& [key, one] : reasons) {
+    if (held_counts.contains(&one)) one.reason += held_messages_text(held_counts.at(&one));
+    out.push_back(std::move(one));
+  }
   std::stable_sort(out.begin(), out.end(), [](const problem& a, const problem& b) {
     return a.what != b.what ? a.what < b.what : a.count > b.count;
   });

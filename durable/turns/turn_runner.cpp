@@ -114,6 +114,7 @@ void turn_runner::replace_handler(std::unique_ptr<message_handler> next, effects
   expects(!next->uses_workers(), "a kind only moves into the node while its actors are awake");
   fx.deliveries.clear();
   to_take_.clear();
+  lines_.revoke_admissions();
   preparing_.clear();
   offered_.reset();
   give_back_unknown(fx);
@@ -142,8 +143,10 @@ void turn_runner::begin_handler() {
 void turn_runner::keep(effects& from) {
   if (handler_->prepares()) {
     keep_prepared(from);
-  } else {
+  } else if (lines_.empty()) [[likely]] {
     for (auto& d : from.deliveries) to_take_.push_back(std::move(d));
+  } else {
+    for (auto& d : from.deliveries) line_up(std::move(d));
   }
   if (!from.deliveries.empty())
     node_.counters.delivered->inc(static_cast<std::int64_t>(from.deliveries.size()));
@@ -224,6 +227,7 @@ bool turn_runner::at_rest() const {
 
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   keep(fx);
+  needs_dispatch_ = false;  // The mailbox dispatches after these turns.
   const auto sends_enough = [&] { return node_.disk_low && size_of_sent(to) >= sent_max_on_full_disk; };
   batch_is_full_ = sends_enough();
   if (is_pending_ || !may_take(now)) return false;
@@ -442,6 +446,12 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   if (offered_ && answer.what != message_handler::verdict::pending)
     return end_offered_turn(sent, answer, to, fx);
   if (answer.may_offer && make_offer(message, sent, now)) return turn_end::taken;
+  // A run decides itself which messages may pass one that it cannot take yet.
+  const bool waits_for_program =
+      answer.what == message_handler::verdict::unknown && !handler_->accepts_offers();
+  if (!lines_.empty() && !waits_for_program && answer.what != message_handler::verdict::failed &&
+      answer.what != message_handler::verdict::pending) [[unlikely]]
+    release_successors_of(message.at);
   switch (answer.what) {
     case message_handler::verdict::done:
       // A client's mailbox needs no batch. With one, the committer would see two writers, and delay each `ask` by 1 ms.
@@ -463,6 +473,7 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
       return turn_end::taken;
     case message_handler::verdict::unknown:
       box_.set_aside(own_, unknown_, which);
+      if (waits_for_program) hold_successors_of(message.at, *message.message);
       if (std::exchange(has_unknown_, true)) return turn_end::taken;
       has_stopped_ = answer.problem == problem_kind::workflow_stopped;
       if (is_listed_since_sleep(answer)) return turn_end::taken;
@@ -494,10 +505,11 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
     box_.give_back(own_, which, fx, blame::yes, now);
   }
   note_death(fx, message.at, answer.why);
+  const bool is_dead = !fx.dead_letters.empty() && fx.dead_letters.back().at == message.at;
+  if (!keeps_order && !is_dead) hold_successors_of(message.at, *message.message);
   failed_ = std::move(answer.why);
   if (answer.thrown != nullptr) *failed_ += frame_of_handler(*handler_, *message.message, *answer.thrown);
-  if (answer.retry_delay != 0 && keeps_order && !handler_->prepares() &&
-      (fx.dead_letters.empty() || fx.dead_letters.back().at != message.at)) {
+  if (answer.retry_delay != 0 && keeps_order && !handler_->prepares() && !is_dead) {
     pause_turns(now, std::chrono::milliseconds{answer.retry_delay});
   } else {
     wait_after_failure(now, message.attempts);
@@ -614,6 +626,8 @@ void turn_runner::give_back_untaken(effects& fx) {
   std::vector<sequence_range> behind;
   for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
   to_take_.clear();
+  lines_.revoke_admissions();
+  has_given_back_ = has_given_back_ || !behind.empty();
   box_.give_back(own_, behind, fx, blame::no);
 }
 
@@ -670,7 +684,7 @@ void turn_runner::tell_of_failures() {
     node_.problems.begin(problem_kind::failing, port_.path, *failed_, node_.clock.date());
     return;
   }
-  if (!is_failing_ || box_.delayed_count() != 0 || timers_.has_retries()) return;
+  if (!is_failing_ || box_.delayed_count() > lines_.held_count() || timers_.has_retries()) return;
   // A message that comes again is held while its delivery is written, before it can be taken.
   const bool has_next =
       !to_take_.empty() || (!has_unknown_ && remote_ == nullptr && handler_->functions() == nullptr &&

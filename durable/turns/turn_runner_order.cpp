@@ -50,8 +50,10 @@ void turn_runner::hold_successors_of(sequence at, const envelope& message) {
 }
 
 void turn_runner::line_up(delivery message) {
-  if (lines_.admit(ordered_sender_of(*message.message, port_.origin->name), message.at))
-    return to_take_.push_back(std::move(message));
+  if (lines_.admit(ordered_sender_of(*message.message, port_.origin->name), message.at)) {
+    to_take_.push_back(std::move(message));
+    return;
+  }
   box_.defer(own_, message.at);
   needs_dispatch_ = needs_dispatch_ || box_.ready_count() != 0;
 }
