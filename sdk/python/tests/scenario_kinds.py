@@ -224,7 +224,7 @@ class Interpreter:
             "any": self.any,
             "all": self.all,
             "try": lambda inner: self.catch(posthorn.StepError, inner),
-            "catchAll": lambda inner: self.catch(BaseException, inner),
+            "catchAll": lambda inner: self.catch(Exception, inner),
             "inOrder": self.in_order,
             "guard": lambda added, old: self.run(added if w.version("change", 1) >= 1 else old),
             "update": self.update,

@@ -54,7 +54,7 @@ class ScriptedTransport:
 
 
 class ScriptedRun:
-    def __init__(self, code, *others, timeout=None, revisions=None, **options):
+    def __init__(self, code, *others, timeout=None, revisions=None, rules=None, **options):
         async def awaiting(w):
             result = code(w)
             return await result if inspect.isawaitable(result) else result
@@ -62,7 +62,7 @@ class ScriptedRun:
         flow = posthorn.workflow("flow", timeout=timeout, revisions=revisions)(
             code if inspect.iscoroutinefunction(code) else awaiting
         )
-        self.history, self.previous = [BEGUN], None
+        self.history, self.previous, self.rules = [BEGUN], None, rules
         self._grants, self._transport, self._loop = itertools.count(1), ScriptedTransport(), asyncio.new_event_loop()
         self._worker = Dispatcher(
             "test", [flow, *others], self._transport, {"release": "1", "check_replay": True, **options}
@@ -102,6 +102,14 @@ class ScriptedRun:
         self.history.append({"e": "ended", "step": step, "at": 1000, "end": "done", **fields})
         return self._advance(previous=self.previous, event=self.history[-1])
 
+    def cancel(self):
+        """Gives the code a cancellation, which the node does only while an open step asks for it."""
+        ended = {one["step"] for one in self.history[1:] if one["e"] == "ended"}
+        waits = [one for one in self.history[1:] if one["step"] not in ended]
+        step = next(({"step": one["step"]} for one in waits if one["kind"] == "on_cancel"), {})
+        assert step or any(one.get("unwinds") for one in waits)
+        return self.start([*self.history, {"e": "ended", "at": 1000, "end": "done", "unfinished": True, **step}])
+
     def history_after(self, *ended):
         self.start()
         for step in ended:
@@ -109,11 +117,11 @@ class ScriptedRun:
         return self.history
 
     def _advance(self, **fields):
-        result = self.one(**fields)
+        result = self.one(**fields, **without_none({"rules": self.rules}))
         for note in result.get("notes", ()):
             self.history = [
                 {**entry, "note": note["body"]}
-                if entry["e"] != "started" and entry.get("step", 0) == note["step"]
+                if entry["e"] != "started" and entry.get("step", 0 if entry["e"] == "begun" else None) == note["step"]
                 else entry
                 for entry in self.history
             ]

@@ -57,12 +57,12 @@ def test_an_update_that_is_refused_invalid_or_too_late_fails_with_the_reason(pos
         run.update(add, 0.5)
     with rejected("^invalid update: "):
         node.call(run.name, "add", 0.5)
-    late = {reason: node.submit(run.update, add, 1) for reason in ("before it answered", "before it read")}
+    begun, late = node.submit(run.update, add, 1), node.submit(run.update, add, 1)
     node.advance(0)
     run.signal(close)
-    for reason, reply in late.items():
-        with rejected(reason):
-            reply.result()
+    assert begun.result() == 6
+    with rejected("before it read"):
+        late.result()
     with rejected("has ended"):
         run.update(add, 1)
     assert run.result() == 5
@@ -164,7 +164,7 @@ def test_clean_up_code_runs_last_first_through_a_failure_and_a_crash_and_before_
         try:
             await w.signal(note)
         finally:
-            await w.step(done.append, "resumed")
+            await w.step(done.append, "finally")
 
     node = posthorn_node([stay])
     run = node.start(stay, "1")
@@ -175,7 +175,8 @@ def test_clean_up_code_runs_last_first_through_a_failure_and_a_crash_and_before_
     run.signal(note, "key returned")
     with rejected("ill; its clean-up failed: the desk is closed"):
         run.result()
-    assert (done, run.describe().state) == (["key returned", "the run was cancelled: ill", "compensated"], "cancelled")
+    assert done == ["key returned", "the run was cancelled: ill", "finally", "compensated"]
+    assert run.describe().state == "cancelled"
 
 
 def test_sleep_until_ends_at_its_date_also_after_any_and_a_crash_and_at_once_for_a_past_date(posthorn_node):
@@ -282,7 +283,7 @@ def test_a_timeout_of_asyncio_outlives_a_crash_aborts_its_step_and_takes_no_sign
     run = node.start(hasty, "1")
     node.crash(down_for=10)
     node.advance(61)
-    assert events == ["aborted"]
+    assert events == ["aborted", "undone"]
     run.signal(note, "too slow")
     with rejected("too slow"):
         run.result()

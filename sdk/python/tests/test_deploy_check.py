@@ -78,8 +78,8 @@ def test_a_check_notices_the_undo_functions_that_the_code_no_longer_reaches(post
     ]
 
 
-@pytest.mark.parametrize("failures", [0, 1])
-def test_a_rejected_step_needs_its_undo_only_after_an_earlier_attempt(posthorn_node, failures):
+@pytest.mark.parametrize(("failures", "reconciles", "stops"), [(0, True, 0), (1, True, 1), (1, False, 0)])
+def test_a_rejected_step_needs_its_undo_only_after_an_earlier_attempt(posthorn_node, failures, reconciles, stops):
     errors = [posthorn.Reject("taken"), *[OSError("no reply")] * failures]
 
     def charge():
@@ -90,7 +90,7 @@ def test_a_rejected_step_needs_its_undo_only_after_an_earlier_attempt(posthorn_n
         async def code(w):
             if has_step and w.version("charge", 1) == 1:
                 with suppress(posthorn.StepError):
-                    await w.with_options(undo=effects.clear).step(charge)
+                    await w.with_options(undo=effects.clear, reconciles=reconciles).step(charge)
             await w.signal(go)
 
         return code
@@ -99,7 +99,7 @@ def test_a_rejected_step_needs_its_undo_only_after_an_earlier_attempt(posthorn_n
     node.start("payment", "1")
     node.advance(60)
     assert not errors
-    assert len(posthorn.check_runs([payment(False)], node).stopping) == failures
+    assert len(posthorn.check_runs([payment(False)], node).stopping) == stops
 
 
 def check_lines(lines, kind=large):

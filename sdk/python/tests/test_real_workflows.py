@@ -116,7 +116,8 @@ def test_a_call_that_succeeds_after_its_timeout_is_undone(client, serve):
 
     @posthorn.workflow("booking")
     async def flow(w):
-        await w.with_options(timeout=0.01, undo=posthorn.message(Seat.move, by=-1)).call(Seat.move, "a", by=1)
+        steps = w.with_options(timeout=0.01, undo=posthorn.message(Seat.move, by=-1), reconciles=True)
+        await steps.call(Seat.move, "a", by=1)
 
     serve(flow, Seat)
     reaches(run := client.start(flow, "1"), "compensating")

@@ -20,7 +20,7 @@ VECTORS = {
     vector["name"]: vector
     for file in sorted((Path(__file__).parents[3] / "tests/replay").glob("*.json"))
     for vector in json.loads(file.read_text("utf-8"))
-    if vector.get("format", "json") == "json"
+    if vector.get("format", "json") == "json" and "python" in vector.get("languages", ["python"])
 }
 SIGNALS = {name: posthorn.Signal(name, int) for name in "ab"}
 UPDATE = posthorn.Update("u", int, int)
@@ -42,6 +42,15 @@ class Interpreter:
                 case ["any", *listed]:
                     steps = [self.step(one) for one in listed]
                     self.outputs.append(steps.index(await self.w.any(*steps)))
+                case ["race", *listed]:
+                    steps = [self.step(one) for one in listed]
+                    done, _ = await asyncio.wait(steps, return_when=asyncio.FIRST_COMPLETED)
+                    self.outputs.append(min(map(steps.index, done)))
+                case ["finally", branch, to, value]:
+                    try:
+                        await self.run(branch)
+                    finally:
+                        self.w.send(to, "a", value)
                 case ["all", *branches]:
                     await asyncio.gather(*map(self.run, branches))
                 case ["if", value, branch]:
@@ -50,6 +59,10 @@ class Interpreter:
                     self.started[name] = self.step(step)
                 case _:
                     self.apply(operation)
+
+    async def handle(self, program: Program, value: int) -> int:
+        await Interpreter(self.w).run(program)
+        return value
 
     def apply(self, operation: list[Any]) -> None:
         match operation:
@@ -65,6 +78,8 @@ class Interpreter:
                 self.outputs.append(round(self.w.now().timestamp() * 1000))
             case ["onCancel", program]:
                 self.w.on_cancel(lambda _: self.run(program))
+            case ["onUpdate", "u", program, value]:
+                self.w.on_update(UPDATE, lambda _: self.handle(program, value))
             case ["onFailure", name, value]:
                 self.w.with_options(name=name).on_failure(str, value)
             case ["continue"]:
@@ -129,7 +144,7 @@ def record(history: list[Plain], task: Plain, result: Plain, is_old_node: bool) 
         if entry.get("kind") not in ("run", "version"):
             dropped.append("body")
         history.append({name: value for name, value in entry.items() if name not in dropped})
-    ends = {entry.get("step", 0): entry for entry in history if entry["e"] != "started"}
+    ends = {entry.get("step", 0): entry for entry in history if entry["e"] == "ended"} | {0: history[0]}
     for note in [] if is_old_node else result.get("notes", []):
         ends[note["step"]]["note"] = note["body"]
 
@@ -149,7 +164,8 @@ def play(scripted_run: Callable[..., ScriptedRun], vector: Plain, always_replays
         event = {"event": task["event"]} if "event" in task else {}
         last = next(entry["at"] for entry in reversed([*history, *event.values()]) if "at" in entry)
         source = {"history": history} if always_replays or previous is None else {"previous": previous}
-        result = worker.one(actor="vector/1", now=task.get("now", last), **event, **source)
+        rules = {"rules": vector["rules"]} if "rules" in vector else {}
+        result = worker.one(actor="vector/1", now=task.get("now", last), **event, **source, **rules)
         check(result, task, len(history) + len(event))
         record(history, task, result, vector.get("oldNode", False))
         previous = result["grant"]

@@ -87,7 +87,8 @@ def _check_order(entries: list[Item]) -> None:
         e, step = entry.get("e"), entry.get("step")
         count += e == "started"
         fits = step == count if e == "started" else e in ("ended", "late") and step in range(1, count + 1)
-        _require(fits, f"an entry of step {step} is out of order")
+        is_cancellation = e == "ended" and not step
+        _require(fits or is_cancellation, f"an entry of step {step} is out of order")
 
 
 def _require(holds: bool, otherwise: str) -> None:

@@ -71,6 +71,8 @@ def _pending_undos(entries: list[Item]) -> Iterator[Item]:
         for entry in entries
         if entry.get("kind") == "compensate" and last_of_step[entry["step"]].get("end") in ("done", "skipped")
     }
+    # An undo that has run while the code went on has its outcome in a `late` entry.
+    settled |= {step for step, one in last_of_step.items() if one["e"] == "late" and one["end"] in ("done", "skipped")}
     repeated = {entry.get("step") for entry in entries if entry.get("repeat")}
     without_effect = {step for step, entry in last_of_step.items() if entry.get("rejected")} - repeated
     for entry in entries:

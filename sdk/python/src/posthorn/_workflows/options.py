@@ -49,9 +49,11 @@ class StepOptions(AttemptOptions, total=False):
     Attributes:
         name: The name of a function in the history. Default: its `__name__`.
         total_timeout: Limits all attempts of a function or an activity together. Default: no limit.
-        undo: Runs if the run fails or is cancelled. For `step`, it is a function without parameters. For `call`, it is
-            a `posthorn.message` to the same actor. The function also runs after a `Reject`, if an earlier attempt of
-            the step may have started.
+        undo: Runs if the step may have had its effect, and the run fails, is cancelled, or does not get its result.
+            The code sees a failure or a timeout of the step only after that. For `step`, it is a function without
+            parameters. For `call`, it is a `posthorn.message` to the same actor.
+        reconciles: The code itself finds out what a failed or withdrawn step has done. The `undo` then runs only if
+            the run fails or is cancelled.
         undo_options: The options of an undo function, which does not inherit those of its step.
         reuse: Applies if the id of a child already has a run. Default: the policy of its workflow.
         detached: A child then outlives this run, and need not be awaited.
@@ -61,6 +63,7 @@ class StepOptions(AttemptOptions, total=False):
     name: str | None
     total_timeout: Duration | None
     undo: Callable[[], object] | Message | None
+    reconciles: bool | None
     undo_options: AttemptOptions | None
     reuse: IdReuse | None
     detached: bool | None

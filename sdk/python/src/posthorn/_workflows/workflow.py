@@ -149,6 +149,9 @@ class Workflow(WorkflowKind[P, R]):
             raise Reject(str(error)) from None
         args, kwargs = self._input.arguments(value)
         result = await self._function(WorkflowContext(execution, {}), *args, **kwargs)
+        if execution.unwinding.busy_handlers:
+            # They may still change the objects of the result.
+            await execution.unwinding.wait_for_handlers()
         return self.signature.result.encode_result(result, "result")
 
 

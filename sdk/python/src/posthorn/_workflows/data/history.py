@@ -41,6 +41,9 @@ class Entry:
     revision: int | None = None
     user: str | None = None
     unfinished: bool | None = None
+    rules: int | None = None
+    unwinds: bool | None = None
+    reconciles: bool | None = None
     note: bytes | None = None
     earlier_digests: Callable[[], Iterable[int | None]] | None = None
     """Is not a part of the protocol, and lasts only until the start. It allows for fields that the code has gained."""

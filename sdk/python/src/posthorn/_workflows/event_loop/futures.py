@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import traceback
 from collections.abc import Generator, Iterator
 from contextvars import Context
 from types import FrameType
@@ -49,6 +50,13 @@ def _is_reader(caller: FrameType) -> bool:
     return caller.f_code is asyncio.gather.__code__ or is_user_file(caller.f_code.co_filename)
 
 
+def _is_for_limit(caller: FrameType) -> bool:
+    """Returns true if a timeout cancels a task, or if a `TaskGroup` cancels the task that has opened it."""
+    names = (frame.f_code.co_qualname for frame, _ in traceback.walk_stack(caller))
+    is_timeout = any(name in ("Timeout._on_timeout", "_cancel_and_wait") for name in names)
+    return is_timeout or caller.f_code.co_qualname == "TaskGroup._on_task_done"
+
+
 class Observed(asyncio.Future[Any]):
     """Holds a signal or an update, and knows whether the code has looked at it."""
 
@@ -65,8 +73,14 @@ class Observed(asyncio.Future[Any]):
         return super().result()
 
     def done(self) -> bool:
-        self.is_seen = self.is_seen or _is_reader(sys._getframe(1))
+        caller = sys._getframe(1)
+        self.is_seen = self.is_seen or _is_reader(caller)
+        if is_user_file(caller.f_code.co_filename):
+            self.on_polled()
         return super().done()
+
+    def on_polled(self) -> None:
+        raise NotImplementedError
 
     def cancel(self, msg: Any = None) -> bool:
         self.is_seen = True
@@ -92,6 +106,8 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
     is_read = False
     has_lost = False
     """`asyncio.wait` has left it pending."""
+    is_unwinding = False
+    """The end of the run has cancelled it, or it has called `w.continue_as_new`."""
 
     def __hash__(self) -> int:
         return self.number or object.__hash__(self)
@@ -109,6 +125,10 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
         if is_done and self.has_lost:
             self.is_read |= _is_reader(sys._getframe(1))
         return is_done
+
+    def cancel(self, msg: Any = None) -> bool:
+        """The task's owner does not know that it is unwinding, and must not interrupt its clean-up."""
+        return (not self.is_unwinding or _is_for_limit(sys._getframe(1))) and super().cancel(msg)
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
         self.is_read |= super().done()
@@ -138,3 +158,20 @@ class WorkflowTask(_Branch, asyncio.Task[Any]):
 
 class SignalTask(Observed, WorkflowTask):
     """The task of `create_task(w.signal(...))`."""
+
+    step: Any
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self._resume_step()
+        return super().__await__()
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self._resume_step()
+        super().add_done_callback(callback, **options)
+
+    def on_polled(self) -> None:
+        self.step.on_polled()
+
+    def _resume_step(self) -> None:
+        if self.step.is_loser:
+            self.step.resume()

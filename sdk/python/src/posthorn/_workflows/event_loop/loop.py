@@ -28,6 +28,7 @@ from .asyncio_quirks import (
     warn_if_wait_is_unordered,
 )
 from .futures import Observed, SignalTask, WorkflowFuture, WorkflowTask
+from .losers import withdraw_losers
 from .ordered_wait import keep_order_of_events
 
 CALLBACKS_MAX = 1_000_000
@@ -36,7 +37,13 @@ _NO_RUNTIME_WARNINGS = ("ignore", None, RuntimeWarning, None, 0)
 
 
 class Abandoned(BaseException):
-    """Unwinds workflow code whose execution has stopped, or leaves memory."""
+    """Unwinds workflow code whose execution has stopped, continues as new, or leaves memory."""
+
+
+def is_unwinding_error(error: BaseException) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_unwinding_error, error.exceptions))
+    return isinstance(error, Abandoned | asyncio.CancelledError)
 
 
 class _Timer(asyncio.TimerHandle):
@@ -59,6 +66,7 @@ class LoopOwner(Watched, Protocol):
     @property
     def stop_reason(self) -> str | None: ...
     def may_record(self) -> bool: ...
+    def on_idle(self) -> None: ...
     def start_waiting(self, step: _Timer) -> Entry | None: ...
     def withdraw(self, step: int) -> None: ...
     def stop_here(self, reason: str) -> None: ...
@@ -120,7 +128,9 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
             if not (self._urgent or self._ready):
                 if self.conditions and self._release_condition():
                     continue
-                return
+                execution.on_idle()
+                if not (self._urgent or self._ready):
+                    return
             handle = self._urgent.pop(0) if self._urgent else self._ready.popleft()
             if not handle.cancelled():
                 # A task stores this exception, and then raises it again.
@@ -194,6 +204,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
         future.numbers = self.numbers
         if wait := frame_of_wait(caller):
             warn_if_wait_is_unordered(wait)
+            withdraw_losers(wait, future)
             if self.execution.is_in_order:
                 keep_order_of_events(wait, future)
         return future
@@ -243,7 +254,7 @@ class WorkflowLoop(asyncio.AbstractEventLoop):
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         # The other reports come from the garbage collector, about errors that the code never awaited.
-        if "handle" in context:
+        if "handle" in context and not isinstance(context["exception"], Abandoned):
             self.execution.stop_at(context["exception"])
 
     def get_debug(self) -> bool:

@@ -25,7 +25,8 @@ class Mismatch(Exception):
 
 
 def _is_cancellation(steps: dict[int, OpenStep], entry: Entry) -> bool:
-    return entry.is_event and entry.step in steps and steps[entry.step].start.kind == "on_cancel"
+    """It has no step if the run has no `on_cancel`."""
+    return entry.is_event and (not entry.step or (entry.step in steps and steps[entry.step].start.kind == "on_cancel"))
 
 
 class Cursor:
@@ -55,7 +56,7 @@ class Cursor:
         return self.matched < len(self.history) or bool(self._unpaired)
 
     def is_awaited(self, entry: Entry) -> bool:
-        return entry.is_event and entry.step in self.open
+        return entry.is_event and (entry.step in self.open or not entry.step)
 
     def is_cancellation(self, entry: Entry) -> bool:
         return _is_cancellation(self.open, entry)

@@ -83,7 +83,7 @@ class Digests:
 
 def _ended_steps(history: list[Entry]) -> Iterator[int]:
     """A cancellation ends all steps before it, without an entry for each."""
-    on_cancel, count = None, 0
+    on_cancel = count = 0
     for entry in history:
         if entry.e == "started":
             count = entry.step

@@ -26,8 +26,8 @@ from ..data.failures import Misuse, failure_reason
 from ..data.history import Entry
 from ..data.plain_data import FirstForms, digest_of_message
 from ..event_loop.blocking_io import watch_blocking_io
-from ..event_loop.lines import raising_line, running_line, waiting_lines
-from ..event_loop.loop import WorkflowLoop
+from ..event_loop.lines import running_line, waiting_lines
+from ..event_loop.loop import WorkflowLoop, is_unwinding_error
 from ..function_kind import WorkflowKind
 from ..functions.call import Call
 from ..functions.captures import Captures
@@ -38,9 +38,12 @@ from .digests import Digests
 from .notes import Notes
 from .run_state import Ending, RunState
 from .unawaited import Unawaited
+from .unwinding import Unwinding
 
 Code = Callable[[], Awaitable[bytes | None]]
 
+# These are the newest rules that this SDK knows.
+_RULES = 1
 _STEPS_MAX = 100_000
 _SLICE_SECONDS = 0.05
 TIMED_KINDS = ("sleep", "signal", "update")
@@ -69,6 +72,7 @@ class Execution(RunState):
         "hang",
         "hang_policy",
         "has_code_ended",
+        "idle_checks",
         "is_assuming",
         "is_cleaning_up",
         "is_in_order",
@@ -82,11 +86,13 @@ class Execution(RunState):
         "now",
         "progress",
         "revisions",
+        "rules",
         "signal_handlers",
         "steps_without_replay",
         "task_at",
         "traceparent",
         "unawaited",
+        "unwinding",
         "versions",
     )
 
@@ -129,6 +135,10 @@ class Execution(RunState):
         self.signal_handlers: dict[str, object] = {}
         self.is_in_order = False
         """The last event has a `since`. Otherwise the code follows the rules of version 0.4."""
+        self.rules = 0
+        """Those of the last `run` task. Each new wait for a signal or an update records them."""
+        self.idle_checks: list[Callable[[], bool]] = []
+        """Each is called whenever no code can run, until it returns false."""
         self.event_count = 0
         self.end_count = 0
         self.steps_without_replay = 0
@@ -152,6 +162,7 @@ class Execution(RunState):
         self._context.run(is_past.set, self._tolerates)
         self.notes = Notes(self)
         self.unawaited = Unawaited(self)
+        self.unwinding = Unwinding(self)
 
     def __enter__(self) -> Self:
         self.hold()
@@ -173,10 +184,13 @@ class Execution(RunState):
             hang = self.hang
             self._context.run(self.loop.close)
             self.signal_handlers.clear()
+            self.idle_checks.clear()
+            self.unwinding.close()
             if self.hang is not hang:
                 logger.error("%s: a `finally` block was interrupted as the run left memory: %s", self.name, self.hang)
             # Without these cycles, the garbage collector has little work with runs that have ended.
-            self.loop.execution = self.notes.execution = self.unawaited.execution = weakref.proxy(self)
+            proxy = weakref.proxy(self)
+            self.loop.execution = self.notes.execution = self.unawaited.execution = self.unwinding.execution = proxy
             self._context = Context()
 
     @property
@@ -336,9 +350,18 @@ class Execution(RunState):
         start = step.start
         if start.within is not None and start.due is None and start.kind in TIMED_KINDS:
             start.due = self.present + start.within
+        if self.rules and start.kind in ("signal", "update"):
+            start.rules = _RULES
         if recorded := self.start(start):
             self.cursor.open[recorded.step] = step
+            self.unwinding.on_wait_started(start, recorded)
         return recorded
+
+    def on_idle(self) -> None:
+        if self.idle_checks:
+            self.idle_checks = [check for check in self.idle_checks if check()]
+        if not self.ending:
+            self.unwinding.on_idle()
 
     def withdraw(self, step: int) -> None:
         if self.may_record() and step in self.cursor.open:
@@ -355,12 +378,13 @@ class Execution(RunState):
         return self.versions[change]
 
     def clean_up(self, code: Code) -> None:
-        """Abandons the workflow's code, whose open steps the node has withdrawn, and runs `code` instead."""
+        """Closes the open steps, which the node has withdrawn, and runs `code` while the workflow's code waits."""
         self.is_cleaning_up = True
         while self.cursor.open:
             self.functions.pop(self.cursor.open.popitem()[0], None)
         self.unawaited.forget()
         self.signal_handlers.clear()
+        self.idle_checks.clear()
         self.loop.conditions.clear()
         self.loop.has_new_handler = self.loop.is_catching_up = False
         self.loop.create_task(self._run_code(code))
@@ -379,18 +403,18 @@ class Execution(RunState):
                 self.finish(Ending("failed", reason=reason))
             else:
                 self.stop_at(error)
-        elif self.ending.verdict == "continued" and isinstance(error, Exception):
-            self.refuse(
-                f"its code raises {type(error).__name__} after `w.continue_as_new`, so that exception is lost",
-                raising_line(error, self.workflow.module),
-            )
         elif isinstance(error, EncodeError):
             self.has_code_ended = True
 
     def stop_if_stalled(self) -> None:
         if self._first_awaited() is not None:
             return
-        if self.loop.conditions:
+        if self.unwinding.is_ending and self.unwinding.busy_handlers:
+            self.stop_here(
+                "its code has ended, but the handler of an update waits for something that no step can bring: "
+                "let the handler answer before the code ends"
+            )
+        elif self.loop.conditions:
             self.stop_here(
                 "its code waits for a condition that nothing can change, because no step is open: "
                 "add a `timeout`, or a handler with `w.on_signal` or `w.on_update`"
@@ -442,7 +466,7 @@ class Execution(RunState):
 
     def _close(self, event: Entry) -> OpenStep:
         self.functions.pop(self.cursor.advance(event).step, None)
-        return self.cursor.open.pop(event.step)
+        return self.cursor.open.pop(event.step) if event.step else self.unwinding
 
     def _run(self, first: Callable[[], object]) -> None:
         try:
@@ -460,7 +484,6 @@ class Execution(RunState):
             self.ending = Ending("stopped", reason=self.hang)
 
     async def _run_code(self, code: Code) -> None:
-        # Clean-up code may wake the abandoned code. The end of that code does not count.
         is_clean_up = self.is_cleaning_up
         try:
             if hooks := workflow_hooks.get():
@@ -468,13 +491,32 @@ class Execution(RunState):
                     body = await code()
             else:
                 body = await code()
-            if is_clean_up == self.is_cleaning_up:
-                self.finish(Ending("done", body and check_size(body, self.body_max, "the result")))
+            body = body and check_size(body, self.body_max, "the result")
         except BaseException as error:
             if self.loop.is_closed() or isinstance(error, KeyboardInterrupt):
                 raise
-            if is_clean_up == self.is_cleaning_up:
-                self.end_with(error)
+            await self._end_code(is_clean_up, None, error)
+        else:
+            await self._end_code(is_clean_up, body, None)
+
+    async def _end_code(self, is_clean_up: bool, body: bytes | None, error: BaseException | None) -> None:
+        unwinding = self.unwinding
+        if is_clean_up != self.is_cleaning_up:
+            unwinding.on_end_of_cancelled_code(error)
+            return
+        if error is not None and unwinding.continuation and is_unwinding_error(error):
+            error = None
+        has_failed = error is not None
+        is_bug = error is not None and not failure_reason(error)
+        if not (self.ending or is_bug) and unwinding.must_wait(has_failed):
+            try:
+                await unwinding.wait(has_failed)
+            except Exception as late:
+                error = late
+        if error is None:
+            self.finish(unwinding.continuation or Ending("done", body))
+        else:
+            self.end_with(error)
 
     def _hook_info(self) -> HookInfo:
         begun, name = self.history[0], self.workflow.name

@@ -11,7 +11,7 @@ from ..data.failures import decisive_error, failure_reason
 from ..data.history import Entry
 from ..event_loop.futures import Observed, WorkflowGather, WorkflowTask
 from ..event_loop.lines import raising_line, running_line
-from ..event_loop.loop import Abandoned
+from ..event_loop.loop import is_unwinding_error
 from ..hangs.interrupts import Interrupted
 from .notes import Loss
 from .run_state import RunState
@@ -83,24 +83,17 @@ class Unawaited:
             self._refuse_failure(step.start.label, step.line)
 
     def on_ignored(self, start: Entry) -> None:
-        execution = self.execution
-        if self._is_trying_out:
-            if start.kind in _EFFECTS:
-                self._refuse_task(start, running_line(execution.workflow.module))
-        elif self._has_continued and start.kind in (*_EFFECTS, "write") and not execution.loop.is_closed():
-            self.execution.refuse(
-                f"its code has {start.label} after `w.continue_as_new`, so that step never runs: "
-                "call `w.continue_as_new` outside of `try` and `with`",
-                running_line(execution.workflow.module),
-            )
+        if self._is_trying_out and start.kind in _EFFECTS:
+            self._refuse_task(start, running_line(self.execution.workflow.module))
 
     def unread_signals(self) -> list[_Receiver]:
-        """Returns the steps whose signals go to the new history, because the code has not looked at them."""
-        signals = self.signals if self._has_continued else ()
+        """Returns the steps with signals that the code has not read. The node passes them on, or dead-letters them."""
+        ending = self.execution.ending
+        signals = self.signals if ending and ending.verdict in ("done", "continued") else ()
         return [one for one in signals if one.start.kind == "signal" and not (one.is_seen or one.holder)]
 
     def losses(self) -> list[Loss]:
-        """Call it when the run has completed. A task may have stored its message, so this stops no run."""
+        """Call it when the run has ended. A task may have stored its message, so this stops no run."""
         text = "a task that asyncio.wait has left pending has taken {}, and its result is unread: cancel such tasks"
         return [Loss(label, text.format(label)) for task, label in self._losing_tasks.items() if task.has_unread_result]
 
@@ -123,7 +116,7 @@ class Unawaited:
 
     def _sort(self, future: asyncio.Future[Any]) -> None:
         error = _unread_error(future)
-        if error is None or isinstance(error, Abandoned | Interrupted):
+        if error is None or isinstance(error, Interrupted) or is_unwinding_error(error):
             return
         if isinstance(future, asyncio.Task | WorkflowGather) and not failure_reason(error):
             cause = decisive_error(error)
@@ -160,11 +153,18 @@ class Unawaited:
                     "use `w.any`, or cancel the steps that asyncio.wait leaves pending",
                     signal.line,
                 )
-        for task in [*execution.loop.tasks]:
-            if task.number > last_task and not (task.done() or task.step or task.cancelling() or task.is_awaited):
-                self._check_task(task)
+        self.check_tasks()
         if self.steps and not execution.stop_reason:
             self._wait_for_steps(last_step)
+
+    def check_tasks(self) -> None:
+        """Call it before the end of the run drops or cancels the remaining tasks."""
+        last_excused = self._excused()[1] if self._raised else 0
+        running = asyncio.current_task(self.execution.loop) if self.execution.loop.is_running() else None
+        for task in [*self.execution.loop.tasks]:
+            is_left = not (task is running or task.done() or task.step or task.cancelling() or task.is_awaited)
+            if is_left and task.number > last_excused:
+                self._check_task(task)
 
     def _wait_for_steps(self, last_excused: int) -> None:
         cursor, self._last_excused_step = self.execution.cursor, last_excused

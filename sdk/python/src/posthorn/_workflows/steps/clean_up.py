@@ -7,7 +7,6 @@ from collections.abc import Callable
 from typing import Self
 
 from ..data.failures import failure_reason
-from ..data.history import Entry
 from ..replay.execution import Execution
 
 
@@ -35,18 +34,17 @@ class CleanUp:
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
         self.handlers: dict[CancelHandler, Callable[[str], object]] = {}
-        self.start = Entry(kind="on_cancel")
-        execution.start_waiting(self)
+        execution.unwinding.run_cancel_handlers = self._run_handlers
+        execution.unwinding.open_cancel_step()
 
     def add(self, handler: Callable[[str], object]) -> CancelHandler:
-        if self.execution.may_record() and self.execution.is_cleaning_up:
-            self.execution.stop_here("its clean-up code uses `w.on_cancel`")
+        execution = self.execution
+        # A `finally` block may call code that registers a handler. No cancellation can follow, so it never runs.
+        if execution.may_record() and execution.is_cleaning_up and not execution.unwinding.has_raised_cancellation:
+            execution.stop_here("its clean-up code uses `w.on_cancel`")
         registration = CancelHandler(self)
         self.handlers[registration] = handler
         return registration
-
-    def on_event(self, event: Entry) -> None:
-        self.execution.clean_up(lambda: self._run_handlers(event.reason or ""))
 
     async def _run_handlers(self, reason: str) -> None:
         failures = []

@@ -22,11 +22,10 @@ from ..event_loop.lines import calling_line
 from ..event_loop.loop import Abandoned
 from ..messages import Signal, Update
 from ..replay.notes import Subject
-from ..replay.run_state import Ending
 from .clean_up import CancelHandler, CleanUp
 from .conditions import Condition
 from .handler_calls import handler_call
-from .receiving import Receive, ReceiveSignal, SignalStep, UpdateRequest, answer_all
+from .receiving import HandlerReceive, Receive, ReceiveSignal, SignalStep, UpdateRequest, answer_all
 from .run_logger import RunLogger
 from .signal_handlers import SignalHandler
 from .step import Race, Sleep, Step, Wait
@@ -140,15 +139,17 @@ class WorkflowContext(Steps):
         """Answers all such updates from now on, one at a time, while the other code goes on.
 
         The handler is workflow code, and may use steps. It refuses an update by raising `Reject` or a `StepError`.
+        The run waits for its answer before it completes or continues as new.
         If it has one more required parameter, named `user`, that gets the caller.
         """
         call = handler_call(Update.checked(update), handler)
-        self._execution.loop.create_task(answer_all(Receive(self._execution, update), update, call))
+        self._execution.loop.create_task(answer_all(HandlerReceive(self._execution, update), update, call))
 
     def on_cancel(self, handler: Callable[[str], object], /) -> CancelHandler:
         """Registers clean-up code, which gets the reason, and may use any step.
 
-        A cancelled run abandons its other code, runs these handlers in reverse order, and then its compensations.
+        A cancelled run calls these handlers in reverse order. Then its other code gets `asyncio.CancelledError`, and
+        then its compensations run.
 
         Example:
             with w.on_cancel(lambda reason: w.step(notify, guest, reason)):
@@ -230,11 +231,14 @@ class WorkflowContext(Steps):
             self._execution.progress = ANY.encode(progress, "progress")
 
     def continue_as_new(self, /, *args: Any, **kwargs: Any) -> NoReturn:
-        """Starts the workflow again with these arguments and an empty history. Compensations are dropped."""
+        """Starts the workflow again with these arguments and an empty history. Compensations are dropped.
+
+        Before that, `finally` blocks run, and the handlers of updates answer.
+        """
         execution = self._execution
         if execution.may_record() and execution.is_cleaning_up:
             execution.stop_here("its clean-up code uses `w.continue_as_new`")
-        execution.finish(Ending("continued", execution.workflow.signature.encode(args, kwargs)))
+        execution.unwinding.continue_as_new(lambda: execution.workflow.signature.encode(args, kwargs))
         raise Abandoned
 
     def _recorded(self, name: str, make: Callable[[], Any], codec: Codec[Any]) -> Any:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
+import sys
+from contextvars import ContextVar
 from typing import Any, Generic, TypeVar
 
 from ..._reasons import encode_reason, reason_of
@@ -14,8 +17,10 @@ from ..data.failures import failure_reason
 from ..data.history import Entry
 from ..data.plain_data import digest_of_message, digest_of_text
 from ..data.readers import Reader
-from ..event_loop.futures import Observed
+from ..event_loop.futures import Observed, WorkflowTask
 from ..event_loop.lines import calling_line
+from ..event_loop.loop import is_unwinding_error
+from ..event_loop.losers import pause_with_as_completed
 from ..messages import RunMessage, Update
 from ..replay.execution import Execution
 from ..replay.notes import Unreadable
@@ -26,9 +31,12 @@ from .step import Step, Wait
 T = TypeVar("T")
 R = TypeVar("R")
 
+# A loop over many waits withdraws all of them in each round. This limit keeps its history linear.
+_LOSSES_MAX = 16
 _REFUSED = "the update was refused"
 # The words of a refusal may change.
 _REFUSAL_DIGEST = digest_of_text("refused")
+_is_in_update_handler = ContextVar("is_in_update_handler", default=False)
 
 
 class SignalStep(Step[T]):
@@ -84,6 +92,11 @@ class UpdateRequest(Generic[T, R]):
 class Receive(Observed, Wait):
     is_of_handler = False
     sender: str | None = None
+    is_loser = False
+    """It is withdrawn because `asyncio.wait` or `as_completed` has left it behind."""
+    _lost_at = 0
+    _loss_count = 0
+    _is_polled = False
 
     def __init__(self, execution: Execution, message: RunMessage[Any], within: int | None = None) -> None:
         kind, name = message.kind, message.name
@@ -94,6 +107,7 @@ class Receive(Observed, Wait):
         self._stop_if_handled(execution, message)
         super().__init__(execution, Entry(kind=kind, name=name, within=within))
         self._message = message
+        self._is_in_update_handler = _is_in_update_handler.get()
         self._has_timeout = within is not None
         self._is_flag = kind == "signal" and message.type is None
         self.line = calling_line()
@@ -110,7 +124,54 @@ class Receive(Observed, Wait):
 
     def restart(self) -> None:
         self._stop_if_handled(self.execution, self._message)
+        self.is_loser = False
         super().restart()
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        super().add_done_callback(callback, **options)
+        if update := pause_with_as_completed(self, sys._getframe(1), callback):
+            self.execution.idle_checks.append(update)
+
+    @property
+    def is_awaited(self) -> bool:
+        """A task that only stands for this step does not count, unless code awaits that task."""
+        callbacks = len(self._callbacks or ())
+        return bool(self.races or (self.holder.is_awaited or callbacks > 1 if self.holder else callbacks))
+
+    def lose(self) -> None:
+        """Withdraws the step until the code awaits it again. Code that asks for `done()` needs it to stay open."""
+        is_kept = self._is_polled or self._loss_count == _LOSSES_MAX or not self.start.rules
+        if not (is_kept or self.is_withdrawn or self.done()):
+            self._loss_count += 1
+            self._withdraw()
+
+    def on_polled(self) -> None:
+        execution = self.execution
+        # Right after a race, `done()` only asks who has won.
+        if self.is_loser and self._lost_at == execution.event_count and not execution.is_in_predicate:
+            return
+        if self.is_loser and not self._is_polled:
+            execution.idle_checks.append(self._resume_for_polls)
+        self._is_polled = True
+
+    def on_end_of_code(self, is_continued: bool) -> None:
+        """The run stays open for its handlers or its clean-up."""
+        if self.is_of_handler and (is_continued or self.start.kind == "update"):
+            if self.start.kind == "signal":
+                self.execution.signal_handlers.pop(self._message.name, None)
+            self.cancel()
+        elif not ((self.is_awaited or self._is_polled) and (self._is_in_update_handler or not is_continued)):
+            self._withdraw()
+
+    def _withdraw(self) -> None:
+        self.is_loser = self.is_withdrawn = True
+        self._lost_at = self.execution.event_count
+        self.execution.withdraw(self.start.step)
+
+    def _resume_for_polls(self) -> bool:
+        if self.is_loser and self._message.name not in self.execution.signal_handlers:
+            self.resume()
+        return False
 
     def _stop_if_handled(self, execution: Execution, message: RunMessage[Any]) -> None:
         if message.kind == "signal" and message.name in execution.signal_handlers and not self.is_of_handler:
@@ -158,6 +219,10 @@ class Receive(Observed, Wait):
             self.set_result(self._is_flag or value)
 
 
+class HandlerReceive(Receive):
+    is_of_handler = True
+
+
 class ReceiveSignal(Receive, SignalStep[Any]):
     @property
     def user(self) -> User | None:
@@ -167,15 +232,31 @@ class ReceiveSignal(Receive, SignalStep[Any]):
 async def answer_all(first: Receive, update: Update[Any, Any], call: HandlerCall) -> None:
     """Answers one update after the other. A bug in the handler stops the run."""
     execution, step = first.execution, first
+    unwinding, task = execution.unwinding, asyncio.current_task()
+    assert isinstance(task, WorkflowTask)
+    _is_in_update_handler.set(True)
     while True:
         request = await step
+        if step.start.rules:
+            unwinding.busy_handlers.add(task)
         try:
             reply = call(request.value, step.sender)
-            request.reply(await reply if inspect.isawaitable(reply) else reply)
+            reply = await reply if inspect.isawaitable(reply) else reply
+            # At a cancellation, the node has already given the caller an error.
+            if unwinding.has_raised_cancellation and task.is_unwinding:
+                return
+            request.reply(reply)
         except BaseException as error:
+            if task.is_unwinding and (unwinding.has_raised_cancellation or is_unwinding_error(error)):
+                raise
             if not (reason := failure_reason(error)):
-                execution.stop_at(error)
+                if not (unwinding.is_ending and is_unwinding_error(error)):
+                    execution.stop_at(error)
                 raise
             request._refuse(reason)
-        step = Receive(execution, update)
+        finally:
+            unwinding.busy_handlers.discard(task)
+        if unwinding.is_ending:
+            return
+        step = HandlerReceive(execution, update)
         step.line = first.line

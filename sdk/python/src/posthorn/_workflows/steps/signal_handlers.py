@@ -11,11 +11,7 @@ from ..event_loop.lines import calling_line
 from ..messages import Signal
 from ..replay.execution import Execution
 from .handler_calls import HandlerCall
-from .receiving import Receive
-
-
-class _HandledSignal(Receive):
-    is_of_handler = True
+from .receiving import HandlerReceive, Receive
 
 
 class SignalHandler:
@@ -58,7 +54,7 @@ class SignalHandler:
             )
 
     def _start(self) -> None:
-        self._step = _HandledSignal(self._execution, self._signal)
+        self._step = HandlerReceive(self._execution, self._signal)
         self._step.line = self._line
         self._step.add_done_callback(self._handle, context=self._context)
 
@@ -73,7 +69,7 @@ class SignalHandler:
         if inspect.iscoroutine(result):
             result.close()
             self._stop_for_waiting()
-        elif self._is_registered:
+        elif self._is_registered and not self._execution.unwinding.continuation:
             self._start()
 
     def _stop_for_waiting(self) -> None:

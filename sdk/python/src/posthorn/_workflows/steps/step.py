@@ -140,7 +140,7 @@ class Wait(Step[Any]):
 
     def restart(self) -> None:
         """Keeps the deadline."""
-        self.start = replace(self.start, step=0, within=None, due=None)
+        self.start = replace(self.start, step=0, within=None, due=None, rules=None, unwinds=None)
         if self.start.until:
             self.start.until = self.due_at
         elif self.due_at is not None:

@@ -61,9 +61,10 @@ class Steps:
         The arguments can be any objects. Their plain data is copied, and a replay compares its digest.
         The function must not use `w`. It sees the values that its variables have at this call.
         """
-        options = self._allowed("step", *POLICY, "name", "total_timeout", "undo", "undo_options")
+        options = self._allowed("step", *POLICY, "name", "total_timeout", "undo", "undo_options", "reconciles")
         start = self._function_entry("function", function)
         start.within = time_limit(options.get("total_timeout"))
+        start.reconciles = self._reconciles()
         undo = self._undo_entry(start)
         is_global = type(function) is FunctionType and function.__globals__.get(function.__name__) is function
         codec = (_cached_result_codec if is_global else result_codec)(function)
@@ -95,9 +96,10 @@ class Steps:
         Example:
             left = await w.call(Stock.take, "lamp", count=1)
         """
-        options = self._allowed("call", "timeout", "undo")
+        options = self._allowed("call", "timeout", "undo", "reconciles")
         start, codec = message_entry("ask", target, args, kwargs)
         start.within = time_limit(options.get("timeout"))
+        start.reconciles = self._reconciles()
         undo = options.get("undo")
         kind = (start.name or "").partition("/")[0]
         if undo is not None and not (isinstance(undo, Message) and (undo.kind is None or undo.kind.name == kind)):
@@ -196,6 +198,13 @@ class Steps:
         if name == "<lambda>":
             raise TypeError("this function has no name for the history: use `def`, or `w.with_options(name=...)`")
         return Entry(kind=kind, name=check_string(name, "the name of a step"), policy=policy_of(self._options))
+
+    def _reconciles(self) -> bool | None:
+        if not isinstance(reconciles := self._options.get("reconciles", False), bool):
+            raise TypeError(f"'reconciles' must be True or False, but is {reconciles!r}")
+        if reconciles and "undo" not in self._options:
+            raise TypeError("the option 'reconciles' needs an 'undo'")
+        return reconciles or None
 
     def _undo_entry(self, start: Entry) -> Entry | None:
         undo, options = self._options.get("undo"), self._options.get("undo_options", {})

@@ -26,6 +26,7 @@ def new_execution(cls: type[E], workflow: WorkflowKind[..., Any], task: Task, hi
     execution.digests.own_step = item.get("step")
     execution.digests.event_step = item.get("event", {}).get("step")
     execution.task_at = task.item["now"]
+    execution.rules = item.get("rules", 0)
     execution.traceparent = task.item.get("traceparent")
     return execution
 
@@ -38,7 +39,7 @@ async def advance_run(workflow: WorkflowKind[..., Any], task: Task) -> None:
             execution = await _replay(workflow, task, history, held)
         elif cached := cache.claim(item["actor"], item.get("previous")):
             execution, history = held.enter_context(cached), cached.history
-            execution.task_at = item["now"]
+            execution.task_at, execution.rules = item["now"], item.get("rules", 0)
         else:
             task.miss()
             return
@@ -152,7 +153,7 @@ def _result_of(execution: Execution, known: int, since: int | None, step_end: En
         "notes": None if is_continued else execution.notes.for_result(bodies) or None,
         "since": since,
         "body": bodies.add(ending.body if ending else None, "the result"),
-        "unread": [{"step": one.start.step} for one in execution.unawaited.unread_signals() if is_continued] or None,
+        "unread": [{"step": one.start.step} for one in execution.unawaited.unread_signals() if ending] or None,
         "progress": bodies.add(execution.progress, "the progress"),
         "attributes": execution.attributes or None,
         "matched": matched if matched < known else None,
@@ -164,7 +165,7 @@ def _result_of(execution: Execution, known: int, since: int | None, step_end: En
 
 
 def _retain(task: Task, execution: Execution, cache: ExecutionCache) -> None:
-    if execution.outcome and execution.outcome.verdict in ("done", "continued"):
+    if execution.outcome and execution.outcome.verdict != "stopped":
         execution.notes.losses += execution.unawaited.losses()
     for loss in execution.notes.losses:
         task.host.shared(LostSignals).add(task.host, execution.workflow.name, execution.name, loss)
