@@ -61,6 +61,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::unreplicated: return "unreplicated";
     case problem_kind::unread_signal: return "unread_signal";
     case problem_kind::stalled_run: return "stalled_run";
+    case problem_kind::run_failed: return "run_failed";
     case problem_kind::index_incomplete: return "index_incomplete";
     case problem_kind::partition: return "partition";
     case problem_kind::topic_setting: return "topic_setting";
@@ -166,6 +167,9 @@ std::string remedy_of(const problem& which) {
              "with `posthorn schedules`";
     case problem_kind::unread_signal:
       return "correct the sender, or deploy code that reads the message, and send it again";
+    case problem_kind::run_failed:
+      return "fix the cause and use `posthorn workflows retry`, or ask for the run's result if the failure "
+             "is expected";
     case problem_kind::stalled_run: return "move that wait into a step, and deploy the code";
     case problem_kind::index_incomplete:
       return "deploy code that accepts these states, or correct them with `posthorn actors edit`";

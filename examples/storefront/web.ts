@@ -17,7 +17,11 @@ const routes: Partial<Record<string, (id: string, query: URLSearchParams) => Pro
   },
   'GET orders': id => client.run(order, id).result({ timeout: '30s' }),
   'DELETE orders': id => client.run(order, id).cancel('the customer has cancelled'),
-  'POST payments': (id, query) => client.run(order, id).signal(paid, { reference: query.get('reference') ?? '' }),
+  'POST payments': (id, query) => {
+    const reference = query.get('reference') ?? '';
+    // Without the key, a webhook that is repeated would become a dead letter.
+    return client.run(order, id).signal(paid, { reference }, { key: `payment-${reference}` });
+  },
 };
 const statuses: Record<string, number> = { invalid: 400, not_found: 404, rejected: 409 };
 
