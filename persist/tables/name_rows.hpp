@@ -2,7 +2,7 @@
 // shard position.
 //
 // Turns, logs and copies treat them as the entries of an actor without a state. But its path only selects a range of
-// positions, and is not stored. So a split, an adoption or a restore moves no row (ADR 53).
+// positions, and is not stored. So a split, an adoption or a restore moves no row (ADR 54).
 //
 // Threads   plain values; a transaction belongs to its thread.
 // Errors    `corrupted`: a row is damaged.
