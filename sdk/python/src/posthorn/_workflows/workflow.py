@@ -48,7 +48,7 @@ class WorkflowOptions(KindOptions, total=False):
         signals: The signals that the runs accept. Default: all that the program has defined.
         updates: The updates that the runs accept. Default: all that the program has defined.
         reuse: Applies to a start whose id already has a run. Default: `refuse`.
-        retention: An ended run is then forgotten, and its id can start a new one. Default: 7 days.
+        retention: An ended run is then erased, and its id is free. Default: 7 days, and the id stays taken for 400.
         revisions: Raise the number of a step here when you change its data on purpose, so that a replay does not
             compare it. The key is the name of the function, the activity, the child's workflow or the update, or else
             the type of the message. Default: 0.
