@@ -72,7 +72,7 @@ def interrupts_a_slow_step(seed):
     ("defect", "promise", "first"),
     [
         ("cancel_forgotten", "neither undone nor named", 60),
-        ("child_not_rerun", "the result of an undone round", 36),
+        ("child_not_rerun", "the result of an undone round", 112),
         ("failed_undo_counts", "neither undone nor named", 76),
         ("outcome_lost", "neither undone nor named", 4),
         ("update_unanswered", "an update is never answered", 2),

@@ -54,7 +54,7 @@ function interruptsSlowStep(seed: number): boolean {
 // To save time, each search starts at a seed that has found the defect before.
 for (const [defect, promise, first] of [
   ['cancel_forgotten', 'neither undone nor named', 60],
-  ['child_not_rerun', 'the result of an undone round', 36],
+  ['child_not_rerun', 'the result of an undone round', 112],
   ['failed_undo_counts', 'neither undone nor named', 55],
   ['outcome_lost', 'neither undone nor named', 4],
   ['update_unanswered', 'an update is never answered', 2],

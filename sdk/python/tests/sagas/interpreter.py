@@ -166,7 +166,7 @@ class Interpreter:
                 return w.update(inquiry, timeout=time)
             case "actor_call":
                 undo = posthorn.message(self._bank.book, request.undo) if self._code.compensates else None
-                steps = w.with_options(timeout=time, undo=undo, reconciles=statement.reconciles if undo else None)
+                steps = w.with_options(timeout=time, undo=undo, reconciles=bool(undo) and statement.reconciles)
                 return steps.call(self._bank.book, "1", request)
             case "child":
                 self._on_failure(request)
