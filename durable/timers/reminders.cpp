@@ -15,6 +15,7 @@
 #include "durable/timers/due_reminders.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/message/with_header.hpp"
+#include "persist/replicas/replicas.hpp"
 #include "persist/tables/actor_encryption.hpp"
 
 #include <algorithm>
@@ -38,17 +39,32 @@ envelope_ptr message_when_due(const timer_record& timer) {
   return with_header(timer.message, reminder_marks::ask_timeout_header, field_value::of_bool(true));
 }
 
+// The store keeps a message of the trash under its mailbox and its sequence.
+bool is_in_trash(const node_context& node, const queue_port& port, sequence at) {
+  const auto has_it = [&port, at](const trash_entry& one) {
+    return one.mailbox == port.id && one.sequences.contains(at);
+  };
+  if (port.group != group_id{}) {
+    const auto entries = node.store.replicas().bin_of(port.id);
+    return !entries || std::ranges::any_of(*entries, has_it);
+  }
+  bool is_found = false;
+  node.bin.for_each([&](const trash_entry& one) { is_found = is_found || has_it(one); });
+  return is_found;
+}
+
 // Returns true if the mailbox still has the message that this periodic reminder has sent last.
-bool has_previous_message(const node_context& node, const envelope& reminder, mailbox_id mailbox) {
+bool has_previous_message(const node_context& node, const envelope& reminder, const queue_port& to) {
   const auto headers = decode_table(headers_of(reminder.properties()));
   const auto* const stored = headers ? headers->find(reminder_marks::previous_header) : nullptr;
   if (stored == nullptr) return false;
   const sequence at{static_cast<std::uint64_t>(as_integer(*stored).value_or(0))};
-  const auto found = node.store.load(mailbox, {.where = {at, at}, .count_max = 1, .may_find_none = true});
+  const auto found = node.store.load(to.id, {.where = {at, at}, .count_max = 1, .may_find_none = true});
   // The mailbox reports damage itself. After a split or a restore, another message may have that sequence.
   return found && !found->empty() &&
          requests::options::of(found->front().message->properties()).reminder ==
-             requests::options::of(reminder.properties()).reminder;
+             requests::options::of(reminder.properties()).reminder &&
+         !is_in_trash(node, to, at);
 }
 
 // A reminder of a kind that does not run here waits until it does, or for this long.
@@ -133,7 +149,7 @@ private:
     const auto next = next_by_schedule(*timer.message, now);
     const bool repeats = timer.period != 0 || next.has_value();
     // A message that waits for a worker or for its retry stands for all periods until it is handled.
-    const bool sends = !repeats || !has_previous_message(node_, *timer.message, to->id);
+    const bool sends = !repeats || !has_previous_message(node_, *timer.message, *to);
     if (is_announced(timer) || (sends && !batch.add(lead != leads.end() ? *lead->second : *node_.journal, *to,
                                                     message_when_due(timer), node_.now()))) {
       comes_again_soon = true;

@@ -2,6 +2,8 @@
 
 #include "base/stack_trace.hpp"
 #include "broker/interfaces/actor_names.hpp"
+#include "broker/interfaces/internal_actors.hpp"
+#include "broker/interfaces/requests.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "durable/kinds/actor_host.hpp"
 #include "durable/kinds/change_filter.hpp"
@@ -469,28 +471,48 @@ private:
     turns_.give_back_unknown(fx());
     turns_.give_back_parked(fx());
     turns_.end_pause();
-    fail_waiting_callers(erasure, now);
+    fail_waiting_callers({{}, sequence_end}, recorded_replies::redacted_reason, now,
+                         [this, &erasure](const seen_message&, std::string_view caller) {
+                           return caller != origin_.name &&
+                                  (caller.empty() || caller != erasure.erased_parent);
+                         });
     turns_.expect_removals({{}, sequence_end});
     erasure.message_count = box_.purge(fx());
   }
 
-  // No turn may run before the purge, so a long backlog is not read to its end.
-  void fail_waiting_callers(const actor_erasure& erasure, std::int64_t now) {
+  // No turn may run before the removal, so a long backlog is not read to its end.
+  template <class Filter>
+  void fail_waiting_callers(sequence_range where, std::string_view why, std::int64_t now, Filter is_told) {
     constexpr std::size_t count_max = 1000, pages_max = 64;
-    std::optional<sequence> from{sequence{}};
-    for (std::size_t count = 0, pages = 0; from && count < count_max && pages < pages_max; ++pages) {
+    std::optional<sequence> from{where.first};
+    for (std::size_t count = 0, pages = 0;
+         from && *from <= where.last && count < count_max && pages < pages_max; ++pages) {
       const auto page = box_.look(*from, count_max - count, reader());
       for (const auto& one : page.messages) {
-        const auto caller = reply_to_of(one.message->properties()).value_or("");
-        if (!one.waits() || caller == origin_.name || (!caller.empty() && caller == erasure.erased_parent))
-          continue;
+        if (!one.waits() || !is_told(one, reply_to_of(one.message->properties()).value_or(""))) continue;
         dead_letter removed{one.at, one.message, death_reason::expired};
-        removed.text = recorded_replies::redacted_reason;
+        removed.text = why;
         turns_.reply_to_dead(removed, fx(), next_, now);
       }
       count += page.messages.size();
       from = page.next;
     }
+  }
+
+  // A schedule's next times wait for the reply to its message, without a timeout. It repeats a join itself.
+  void release_schedules(const take_messages* picked) {
+    const auto is_picked = [picked](sequence at) {
+      return picked == nullptr || std::ranges::binary_search(picked->picks, at.value, {},
+                                                             [](const auto& one) { return one.at.value; });
+    };
+    const auto where = picked == nullptr ? sequence_range{{}, sequence_end}
+                                         : sequence_range{picked->picks.front().at, picked->picks.back().at};
+    fail_waiting_callers(where, "an operator has removed it from the mailbox", node_.now(),
+                         [&is_picked](const seen_message& one, std::string_view caller) {
+                           return kind_in_name(caller) == schedule_kind && is_picked(one.at) &&
+                                  text_property(one.message->properties(), property::type) !=
+                                      requests::join_type;
+                         });
   }
 
   void take_order(std::shared_ptr<actor_command> order, std::int64_t now) {
@@ -529,6 +551,7 @@ private:
     noted_.give_all_back(box_);
     turns_.give_back_all(fx());
     turns_.give_back_unknown(fx());
+    release_schedules(nullptr);
     turns_.expect_removals({{}, sequence_end});
     purge(request);
   }
@@ -544,8 +567,12 @@ private:
       turns_.give_back_all(fx());
       turns_.give_back_unknown(fx());
       turns_.end_pause();
-      if (!taking->picks.empty()) turns_.expect_removals({taking->picks.front().at, taking->picks.back().at});
+      if (!taking->picks.empty()) {
+        release_schedules(taking);
+        turns_.expect_removals({taking->picks.front().at, taking->picks.back().at});
+      }
     } else if (std::holds_alternative<take_all_messages>(message.order->what)) {
+      release_schedules(nullptr);
       turns_.expect_removals({{}, sequence_end});
     }
     mailbox_actor::handle(message);

@@ -1,6 +1,7 @@
 #include "posthorn/schedules.hpp"
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
+#include "durable/actor_registry.hpp"
 #include "posthorn/test_cluster.hpp"
 #include "posthorn/workflow_kind.hpp"
 
@@ -63,6 +64,20 @@ TEST_CASE("a time waits for an open run, and is a problem after a whole period",
   node.advance(25min);
   CHECK(all.get("rent").value().fired == 2);
   CHECK(node.broker().problems().empty());
+}
+
+TEST_CASE("a schedule does not wait for a message that was purged", "[schedules]") {
+  posthorn::test_node node;
+  node.add(account().on<bank::Remind>(
+      [](posthorn::turn<bank::Account>& turn, bank::Remind::Reader) { turn.stash(); }));
+  const posthorn::schedules all{node};
+  REQUIRE(all.set("fee", schedule{"@hourly"}.send<bank::Remind>("account/anna", [](auto) {})).has_value());
+  node.advance(90min);
+  node.broker().context().actors->find("account/anna")->post(posthorn::purge_queue{});
+  node.advance(1min);
+  CHECK(all.get("fee").value().recent.at(0).outcome == "failed");
+  node.advance(1h);
+  CHECK(all.get("fee").value().fired == 2);
 }
 
 TEST_CASE("a schedule goes on after a clock was ahead, and repeats no time", "[schedules]") {

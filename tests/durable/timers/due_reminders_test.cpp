@@ -1,4 +1,7 @@
 // A reminder whose message waits in the mailbox can still be replaced or cancelled.
+#include "broker/broker.hpp"
+#include "broker/queues/repair/repair_command.hpp"
+#include "durable/actor_registry.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 
@@ -77,6 +80,28 @@ TEST_CASE_METHOD(cart, "the periods behind a failing turn give one turn", "[remi
   const auto before = std::to_string(digits()).size();
   node.advance(100s);
   CHECK(std::to_string(digits()).size() - before == 10);
+}
+
+TEST_CASE_METHOD(cart, "a periodic reminder goes on when its message is in the trash", "[reminders]") {
+  fails = true;
+  remind(100, 1, 100);
+  node.advance(150s);
+  auto& context = node.broker().context();
+  const auto port = context.actors->find("cart/1");
+  trash_entry entry;
+  entry.id = trash_id{1};
+  entry.mailbox = port->id;
+  entry.vhost = "/";
+  entry.queue = "cart/1";
+  entry.since = context.now();
+  std::uint64_t removed = 0;
+  post_repair(*port, take_all_messages{entry},
+              [&removed](const result<repair_outcome>& how) { removed = how.value().count; });
+  node.advance(1s);
+  REQUIRE(removed == 1);
+  fails = false;
+  node.advance(1min);
+  CHECK(digits() == 1);
 }
 
 TEST_CASE_METHOD(cart, "a reminder that is due does not revive a forgotten actor", "[reminders]") {
