@@ -27,8 +27,13 @@ kept_names::kept_names(const node_context& node, const actor_kind& kind, group_i
   path_ = range.path();
 }
 
-std::string kept_names::prefix_of(std::string_view name) const {
-  return name_keys::prefix_of(key_, name.substr(name.find('/') + 1));
+// The run may have ended before its workflow got a shard key.
+std::vector<std::string> kept_names::prefixes_of(std::string_view name) const {
+  const auto id = name.substr(name.find('/') + 1);
+  std::vector<std::string> out{name_keys::prefix_of(key_, id)};
+  if (auto former = name_keys::prefix_of(shard_key{}, id); former != out.front())
+    out.push_back(std::move(former));
+  return out;
 }
 
 std::vector<actor_entry> kept_names::read(std::string_view prefix, std::string_view from,
@@ -45,21 +50,24 @@ std::vector<actor_entry> kept_names::page(std::string_view from, std::size_t cou
 
 // A name has an entry for each day on which a run with it has ended. Only the policy `new` makes several.
 bool kept_names::contains(std::string_view name, std::int64_t date) const {
-  const auto prefix = prefix_of(name);
-  return !read(prefix, name_keys::with_end(prefix, date + 1), 1).empty();
+  return std::ranges::any_of(prefixes_of(name), [&](const std::string& prefix) {
+    return !read(prefix, name_keys::with_end(prefix, date + 1), 1).empty();
+  });
 }
 
 std::string kept_names::add(std::string_view name, std::int64_t until, atomic_writes& to) const {
-  auto key = name_keys::with_end(prefix_of(name), until);
+  auto key = name_keys::with_end(prefixes_of(name).front(), until);
   to.entries.push_back({path_, {key}, entry_write::action::put});
   return key;
 }
 
 bool kept_names::erase(std::string_view name, atomic_writes& to) const {
   constexpr std::size_t entries_max = 1024;
-  auto found = read(prefix_of(name), {}, entries_max);
-  for (auto& one : found) erase_entry(std::move(one.key), to);
-  return !found.empty();
+  const auto former_count = to.entries.size();
+  for (const auto& prefix : prefixes_of(name)) {
+    for (auto& one : read(prefix, {}, entries_max)) erase_entry(std::move(one.key), to);
+  }
+  return to.entries.size() != former_count;
 }
 
 void kept_names::erase_entry(std::string key, atomic_writes& to) const {

@@ -33,7 +33,8 @@ public:
   [[nodiscard]] std::vector<actor_entry> page(std::string_view from, std::size_t count_max) const;
 
 private:
-  [[nodiscard]] std::string prefix_of(std::string_view name) const;
+  // The first is the one for a new entry.
+  [[nodiscard]] std::vector<std::string> prefixes_of(std::string_view name) const;
   [[nodiscard]] std::vector<actor_entry> read(std::string_view prefix, std::string_view from,
                                               std::size_t count_max) const;
 

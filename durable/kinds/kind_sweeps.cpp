@@ -431,6 +431,7 @@ void kind_sweeps::erase_page_of_names(const std::shared_ptr<sweep>& one, std::in
   one->is_erasing_names = true;
   held.unlock();
   write_batch batch;
+  batch.mailbox = receipts_of(one->group);
   batch.with = std::move(with);
   batch.when_written = [&node = node_, weak = std::weak_ptr{one}] {
     const auto done = weak.lock();

@@ -196,7 +196,7 @@ void run_driver::advance(run_code& code, unsigned events_max) {
     if (std::ranges::any_of(entries, [](const auto& one) { return one.spec.is_undone_early; }))
       undos_.undo_unkept();
   }
-  return_signals(code.unread_signals());
+  if (!ending || is_upgraded_everywhere(turn_.context().node.schema)) return_signals(code.unread_signals());
   if (ending) {
     run_.result = ending->result;
   } else {

@@ -10,11 +10,13 @@
 #include "durable/turns/key_epochs.hpp"
 #include "durable/workflows/reset_plan.hpp"
 #include "durable/workflows/retry_plan.hpp"
+#include "durable/workflows/run_senders.hpp"
 #include "durable/workflows/start_request.hpp"
 #include "durable/workflows/step_states.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace posthorn::workflows {
 
@@ -42,7 +44,7 @@ bool run_rewind::restart() {
         (!run_.next_input || are_equal(turn_.context().kind, *first.spec.input, *run_.next_input));
     const bool keeps_note = has_same_input && has_given_value(first.note);
     // An approval holds only for the input that it was given for.
-    if (has_same_input && !has_defect("retry_drops_signals")) redeliver(plan_reset(entries, 1).redelivered);
+    if (has_same_input && !has_defect("retry_drops_signals")) redeliver(messages_for_retry(entries));
     begin_history(run_.next_input ? run_.next_input : first.spec.input);
     if (keeps_note) history_.append({.what = history_entry::event::noted, .note = first.note});
   } else if (run_.restart == run_restart::reset) {
@@ -77,6 +79,24 @@ bool run_rewind::restart() {
     start_code_();
   }
   return true;
+}
+
+// The children of the run start from their beginning too, and so does a parent that has undone its steps since this
+// history began. They send their messages again.
+std::vector<step_state> run_rewind::messages_for_retry(const std::vector<history_entry>& entries) const {
+  auto plan = plan_reset(entries, 1);
+  std::set<std::string> repeating;
+  for (const auto& step : plan.repeated) {
+    const auto& spec = step.start->spec;
+    if (spec.kind == step_kind::child && !spec.is_detached)
+      repeating.insert(actor_sender + steps_.receiver_of(spec));
+  }
+  if (run_.next_input && run_.parent_undone_at >= entries.front().at)
+    repeating.insert(actor_sender + run_.parent);
+  std::erase_if(plan.redelivered, [&repeating](const step_state& step) {
+    return repeating.contains(step.end->outcome.result->sender);
+  });
+  return std::move(plan.redelivered);
 }
 
 void run_rewind::redeliver(const std::vector<step_state>& steps) {

@@ -22,6 +22,8 @@ public:
   [[nodiscard]] bool restart();
 
 private:
+  // Returns the steps whose signals and updates a retry from the beginning gets again. They point into `entries`.
+  [[nodiscard]] std::vector<step_state> messages_for_retry(const std::vector<history_entry>& entries) const;
   // Puts the signals and updates that these steps have taken before those that wait.
   void redeliver(const std::vector<step_state>& steps);
   void cut_history(const std::vector<history_entry>& entries);

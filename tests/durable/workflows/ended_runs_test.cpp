@@ -121,6 +121,43 @@ TEST_CASE_METHOD(ended_runs, "a retry after compensations gets the approval agai
   CHECK(done == (drops ? "refund" : "refund ship"));
 }
 
+TEST_CASE_METHOD(ended_runs, "a retry does not double the signals that a parent or a child sends again",
+                 "[ended_runs]") {
+  add_child("part", [](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await w.signal<Remind>();
+    w.send<Remind>("run/1");
+    co_return amount(0);
+  });
+  add_child("run", [](workflow& w, Deposit::Reader) -> flow<Balance> {
+    w.on_failure<Transfer>("act", job("refund"));
+    const auto part = w.child<Deposit, Balance>("part/1");
+    co_await w.sleep(1s);
+    w.send<Remind>("part/1");
+    if (const auto ended = co_await part; !ended) co_return ended;
+    co_await w.signal<Remind>();
+    co_return co_await act(w, "ship");
+  });
+  refuses = {"ship"};
+  start();
+  node.advance(1h);
+  repair_and_retry();
+  CHECK(done == "refund ship");
+  CHECK(problems().empty());
+}
+
+TEST_CASE_METHOD(ended_runs, "a name stays taken when its workflow gets a shard key", "[ended_runs]") {
+  add_child("run", charge_only);
+  start(1, "run/a.1");
+  node.advance(8 * 24h);
+  actor_kind sharded;
+  sharded.name = "run";
+  sharded.shards.key = before_first('.');
+  const auto& context = node.broker().context();
+  const kept_names kept{context, sharded, group_id{}};
+  CHECK(kept.contains("run/a.1", context.clock.date()));
+  CHECK_FALSE(kept.contains("run/a.2", context.clock.date()));
+}
+
 TEST_CASE_METHOD(ended_runs, "the name of an ended run is refused for 400 days", "[ended_runs]") {
   add_child("run", sleep_and_charge);
   REQUIRE(try_start(1).empty());

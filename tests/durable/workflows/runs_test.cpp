@@ -22,7 +22,7 @@ flow<Balance> book_with_undo(workflow& w, Deposit::Reader in) {
   co_return co_await book(w, in);
 }
 
-TEST_CASE_METHOD(world, "each start of a name gets the result of its one run, until that is forgotten",
+TEST_CASE_METHOD(world, "each start of a name gets the result of its one run, until that is erased",
                  "[workflow]") {
   add(book);
   start(7);
@@ -36,6 +36,9 @@ TEST_CASE_METHOD(world, "each start of a name gets the result of its one run, un
   CHECK(node.find("run").where("state", "completed").page(10).value() == names{"run/1"});
   node.advance(7 * 24h);
   CHECK(node.broker().context().actors->names("run/", "", 10)->empty());
+  CHECK_THROWS_WITH((node.ask<Deposit, Balance>("run/1", amount(9))),
+                    ContainsSubstring("its history is erased"));
+  CHECK(node.start_run<Deposit>("run/1", amount(9), {.reuse = id_reuse::start_new}).value());
   start(9);
   node.advance(2h);
   CHECK(result() == 9);
