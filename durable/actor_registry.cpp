@@ -6,6 +6,7 @@
 #include "broker/interfaces/internal_actors.hpp"
 #include "broker/interfaces/replication.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
 #include "durable/activities/activity_calls.hpp"
 #include "durable/controls/core/control_hub.hpp"
 #include "durable/controls/limits/permit_keeper.hpp"
@@ -428,7 +429,9 @@ queue_ptr actor_registry::definition_of(std::string_view name) {
 std::shared_ptr<queue_port> actor_registry::port_for(const queue_definition& queue) {
   if (!queue.of_actor) return port_of(queue).shared_from_this();
   if (!queue.is_subscription) return find(queue.name);
-  return knows(queue.name) ? port_of(queue).shared_from_this() : nullptr;
+  auto& port = port_of(queue);
+  // A message whose key names no actor goes to the queue of kept messages.
+  return !port.subscriber->mailbox->of_actor || knows(queue.name) ? port.shared_from_this() : nullptr;
 }
 
 std::vector<std::shared_ptr<queue_port>> actor_registry::route(const topology& where, const envelope& message,

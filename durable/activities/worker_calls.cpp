@@ -351,6 +351,36 @@ private:
     throw turn_postponed{"the queue " + in_quotes(policy_.dead_letter_queue) + " is being declared"};
   }
 
+  // The request has left the mailbox long ago, so this makes it anew. `run` is empty unless a run handles the failure.
+  void post_dead_letter(const decision& last, std::string_view why, std::string_view run) {
+    const auto& in = turn_.context();
+    const auto* const queue = in.where.find_queue(policy_.dead_letter_queue);
+    if (queue == nullptr || !(*queue)->port) return;
+    const auto asked = request();
+    basic_properties properties;
+    properties.content_type = "application/json";
+    properties.delivery_mode = std::uint8_t{2};
+    properties.type = std::string{asked.type};
+    auto& headers = properties.headers.emplace();
+    if (!run.empty()) headers.set(handled_header, field_value::of_string(run));
+    if (in.trace != nullptr) in.trace->add_to(headers);
+    std::string encoded;
+    encode_properties(properties, encoded);
+    const auto message =
+        make_envelope("", turn_.self(), std::as_bytes(std::span{encoded}), /*persistent=*/true, asked.body);
+    death event;
+    event.queue = turn_.self();
+    event.reason =
+        last.what == decision::type::reject ? death_reason::rejected : death_reason::delivery_limit;
+    event.time = std::chrono::seconds{turn_.now() / 1000};
+    event.routing_key = policy_.dead_letter_queue;
+    event.text = why;
+    const auto letter = make_dead_letter(*with_turn_key(message, call_.idempotency_key, in.path), event);
+    if (!letter) throw turn_error{letter.error().text};
+    const auto port = port_of(**queue).shared_from_this();
+    turn_.send_to({&port, 1}, *letter);
+  }
+
   void give_up(const decision& last, const std::optional<reply_address>& caller) {
     const bool is_for_run = caller && is_step_of(*caller);
     const bool leaves_letter = !is_for_run || !turn_.context().kind.drops_handled_failures;
@@ -363,14 +393,7 @@ private:
     } else if (caller) {
       turn_.reply_error(*caller, why, way, requests::exception_mark::whole);
     }
-    field_table headers{{"x-last-death-text", field_value::of_string(why)}};
-    const std::string_view path = turn_.context().path;
-    headers.set(requests::turn_key_header,
-                field_value::of_string(turn_key_mark(call_.idempotency_key,
-                                                     path.substr(0, path.rfind('/') + 1), request().body)));
-    if (is_for_run) headers.set(handled_header, field_value::of_string(caller->to));
-    if (leaves_letter)
-      turn_.post_raw(policy_.dead_letter_queue, request(), {.headers = &headers}, /*must_exist=*/false);
+    if (leaves_letter) post_dead_letter(last, why, is_for_run ? std::string_view{caller->to} : "");
     if (!is_for_run || so_far.stop_by == 0) return erase();
     // The run cancels the call next, and has to learn of the lost attempt.
     leave_limit();

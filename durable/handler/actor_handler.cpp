@@ -401,9 +401,10 @@ void actor_handler::on_batch_written() {
 // --- dead letters ---
 
 envelope_ptr actor_handler::with_own_key(sequence at, const envelope_ptr& message) const {
-  // The steps of a run have keys of their own.
-  if (!actor_.epochs || at == sequence{} || actor_.kind->is_workflow) return message;
   const auto& state = actor_.state;
+  // The steps of a run have keys of their own.
+  if (!actor_.epochs || at == sequence{} || actor_.kind->is_workflow)
+    return without_foreign_turn_key(message, state.path);
   return with_turn_key(
       message, actor_.epochs->key_of(state.path, state.mailbox, {.at = at, .message = message}), state.path);
 }
@@ -416,12 +417,12 @@ bool actor_handler::is_late_reply(const envelope& message) const {
 
 message_handler::letter_fate actor_handler::mark_letter(dead_letter& dead) const {
   handling::spare_new_letter(actor_, dead);
+  dead.message = with_own_key(dead.at, dead.message);
   // The ask of a reply that was sent back has ended, too.
   if (dead.why == death_reason::rejected && !dead.message->dead_lettered() && is_late_reply(*dead.message)) {
     dead.message = with_header(dead.message, handled_header, field_value::of_string(actor_.name));
     return letter_fate::handled;
   }
-  dead.message = with_own_key(dead.at, dead.message);
   const auto properties = dead.message->properties();
   const auto run = reply_to_of(properties).value_or("");
   // An actor that cannot start tells no run.

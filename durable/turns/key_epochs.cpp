@@ -1,6 +1,7 @@
 #include "durable/turns/key_epochs.hpp"
 
 #include "actors/simulation.hpp"
+#include "broker/interfaces/actor_directory.hpp"
 #include "broker/interfaces/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/writing/outgoing.hpp"
@@ -8,12 +9,14 @@
 #include "durable/turns/turn.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/with_header.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <sodium.h>
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <sstream>
 
 namespace posthorn {
@@ -35,15 +38,37 @@ std::string key_digest(const std::string& name, std::span<const std::byte> body 
   return sodium_bin2hex(text.data(), text.size(), hash.data(), hash.size());
 }
 
-// Returns an empty text unless the message has brought its key back to this receiver.
-std::string_view returned_turn_key(std::string_view path, const envelope& message) {
-  const auto mark = text_in_table(headers_of(message.properties()), requests::turn_key_header);
-  if (mark.empty()) return {};
-  const auto key = mark.substr(0, mark.rfind('.'));
-  for (const auto receiver : {path, path.substr(0, path.rfind('/') + 1)}) {
-    if (mark == turn_key_mark(key, receiver, message.body())) return key;
+std::string turn_key_mark(std::string_view key, std::string_view path, std::span<const std::byte> body) {
+  return std::string{key} + '.' + key_digest(std::string{path}.append(1, ' ').append(key), body);
+}
+
+// Only the node writes the history of a dead letter, and `message` must be one.
+bool was_given_up_by(std::string_view actor, const envelope& message) {
+  // A kept letter with one of these reasons names a receiver that has never had it.
+  constexpr std::array undelivered{keep_reason::no_queue, keep_reason::refused, keep_reason::no_kind,
+                                   keep_reason::undeliverable};
+  const auto headers = decode_table(headers_of(message.properties()));
+  const auto* const found = headers ? headers->find("x-death") : nullptr;
+  const auto* const deaths = found != nullptr ? as_array(*found) : nullptr;
+  if (deaths == nullptr) return false;
+  for (const auto& one : *deaths) {
+    const auto* const entry = as_table(one);
+    const auto* const queue = entry != nullptr ? entry->find("queue") : nullptr;
+    const auto* const reason = entry != nullptr ? entry->find("reason") : nullptr;
+    if (queue == nullptr || reason == nullptr || as_string(*queue) != actor) continue;
+    const auto is_the_reason = [reason](keep_reason why) { return as_string(*reason) == to_string(why); };
+    if (std::ranges::none_of(undelivered, is_the_reason)) return true;
   }
-  return {};
+  return false;
+}
+
+// Returns an empty text unless the message has brought its key back to this actor.
+std::string_view returned_turn_key(std::string_view path, const envelope& message) {
+  if (!message.dead_lettered()) return {};
+  const auto mark = text_in_table(headers_of(message.properties()), requests::turn_key_header);
+  if (mark.empty() || !was_given_up_by(actor_directory::name_of(path), message)) return {};
+  const auto key = mark.substr(0, mark.rfind('.'));
+  return mark == turn_key_mark(key, path, message.body()) ? key : std::string_view{};
 }
 
 key_epochs stored_epochs(const node_context& node, group_id group) {
@@ -72,13 +97,21 @@ void add_epoch(node_context& node, journal& writes, key_epochs& epochs, sequence
 
 }  // namespace
 
-std::string turn_key_mark(std::string_view key, std::string_view receiver, std::span<const std::byte> body) {
-  return std::string{key} + '.' + key_digest(std::string{receiver}.append(1, ' ').append(key), body);
+envelope_ptr with_turn_key(const envelope_ptr& message, std::string_view key, std::string_view path) {
+  return with_header(without_foreign_turn_key(message, path), requests::turn_key_header,
+                     field_value::of_string(turn_key_mark(key, path, message->body())));
 }
 
-envelope_ptr with_turn_key(const envelope_ptr& message, std::string_view key, std::string_view receiver) {
-  return with_header(message, requests::turn_key_header,
-                     field_value::of_string(turn_key_mark(key, receiver, message->body())));
+envelope_ptr without_foreign_turn_key(const envelope_ptr& message, std::string_view path) {
+  if (!returned_turn_key(path, *message).empty()) return message;
+  auto headers = decode_table(headers_of(message->properties()));
+  std::string properties;
+  if (!headers || !headers->erase(requests::turn_key_header) ||
+      !rewrite_properties(message->properties(), {.headers = &*headers}, properties))
+    return message;
+  auto copy = copy_envelope(*message, {.properties = std::as_bytes(std::span{properties})});
+  copy->set_trace_mark(message->trace_mark());
+  return copy;
 }
 
 std::string key_epochs::key_of(const std::string& path, mailbox_id mailbox, const delivery& message) const {

@@ -7,7 +7,8 @@
 //
 // A call of an activity instead carries an id from its caller, which survives a move to another mailbox.
 // Any other message gets its key as a header when it is dead-lettered or parked. That header counts only for the same
-// receiver and the same body, so an edited or redirected message is another one.
+// actor and the same body, so an edited or redirected message is another one. Clients can set any header, so it also
+// counts only on a dead letter that this actor has given up.
 //
 // Threads   any: the epochs do not change after `begin_key_epoch`.
 #pragma once
@@ -16,7 +17,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,13 +45,11 @@ struct key_epochs {
                                    const delivery& message) const;
 };
 
-// Returns the value of `requests::turn_key_header`. `receiver` is the path of an actor, or its part up to the last slash
-// for all queues of an activity.
-[[nodiscard]] std::string turn_key_mark(std::string_view key, std::string_view receiver,
-                                        std::span<const std::byte> body);
-// Returns a copy of the message with that header.
+// Each message passes one of these before it becomes a dead letter of the actor with this path. The first sets
+// `requests::turn_key_header`, and the second removes that header unless the actor has set it.
 [[nodiscard]] envelope_ptr with_turn_key(const envelope_ptr& message, std::string_view key,
-                                         std::string_view receiver);
+                                         std::string_view path);
+[[nodiscard]] envelope_ptr without_foreign_turn_key(const envelope_ptr& message, std::string_view path);
 
 // Call one of these before the first actor wakes in the journal. `waiting` covers the sequences of all stored
 // messages of actors.

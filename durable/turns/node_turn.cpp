@@ -11,6 +11,7 @@
 #include "broker/queues/topology/scheduled_delivery.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/writing/outgoing.hpp"
+#include "broker/queues/writing/subscribed_actor.hpp"
 #include "durable/kinds/actor_command.hpp"
 #include "durable/kinds/actor_owners.hpp"
 #include "durable/kinds/kind_table.hpp"
@@ -135,6 +136,16 @@ void keep_in_turn(const raw_turn::parts& turn, const envelope& message) {
                    std::string{kept_queue} + "' has no room for its message: declare the queue"};
 }
 
+// The message matches a subscription, but its key names no actor.
+[[noreturn]] void throw_not_kept(const node_context& node, const envelope& message) {
+  const auto vhost = node.actors_vhost.lock();
+  const queue_ptr kept = vhost ? find_kept_queue(*vhost) : nullptr;
+  if (!kept) throw turn_postponed{"the queue '" + std::string{kept_queue} + "' is being declared"};
+  throw turn_error{"the key '" + std::string{message.routing_key()} +
+                   "' cannot be the id of a subscribed actor, and '" + std::string{kept_queue} +
+                   "' has no room for its message: correct the key"};
+}
+
 }  // namespace
 
 bool is_ask_timeout(const envelope& message) {
@@ -174,6 +185,7 @@ void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, con
     const bool is_ordered = needs_stamp(in, *port, *message);
     if (is_ordered && !stamped) stamped = stamped_by(in, message);
     while (port && !in.sent.add(in.writes, *port, is_ordered ? stamped : message, in.when.now)) {
+      if (port->subscriber && !port->subscriber->mailbox->of_actor) throw_not_kept(in.node, *message);
       if (port->is_forwarding_port()) {
         throw turn_error{"an exchange routes to " + port->described +
                          ", whose kind this program does not have: add the kind, or unbind the actor"};

@@ -7,6 +7,7 @@
 #include "broker/queues/working_port.hpp"
 #include "broker/queues/writing/outgoing.hpp"
 #include "durable/actor_registry.hpp"
+#include "durable/turns/key_epochs.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 #include "mailbox/queue/kept_letter.hpp"
@@ -155,7 +156,8 @@ private:
     event.time = std::chrono::seconds{node_.clock.date() / 1000};
     event.dead_lettered_before = message->dead_lettered();
     event.text = why;
-    return make_dead_letter(*message, event);
+    if (source_.definition) return make_dead_letter(*message, event);
+    return make_dead_letter(*without_foreign_turn_key(message, actor_registry::path_of(source_.name)), event);
   }
 
   const queue_handle& source_;

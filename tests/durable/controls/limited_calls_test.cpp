@@ -1,7 +1,12 @@
 // Call limits with C++ activities and with external workers, and the leases of a node.
+#include "broker/queues/queue_port.hpp"
+#include "durable/actor_registry.hpp"
 #include "durable/controls/limits/held_leases.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 #include "posthorn/call_limits.hpp"
 #include "tests/durable/workflows/outage.hpp"
+
+#include <catch2/generators/catch_generators.hpp>
 
 namespace limited_calls_test {
 
@@ -55,6 +60,23 @@ TEST_CASE_METHOD(limited, "each attempt needs a permit, and keeps its idempotenc
   CHECK(status().started == 20);
   CHECK(keys["a"].size() == 1);
   CHECK(problems() == "dead_letters 1");
+}
+
+TEST_CASE_METHOD(limited, "a call keeps its idempotency key when its dead letter is sent back",
+                 "[limits][keys]") {
+  if (GENERATE(false, true)) REQUIRE(limits.set("act", {.at_once = 1}).has_value());
+  refuses = {"a"};
+  node.send<Transfer>("act/1", job("a"));
+  node.advance(1min);
+  const auto letter = node.take("act.dead");
+  REQUIRE(letter != nullptr);
+  refuses.clear();
+  publish_batch batch;
+  batch.messages.push_back({make_returned_letter(*letter, "act/1")});
+  node.broker().context().actors->find("act/1")->post(std::move(batch));
+  node.advance(1min);
+  CHECK(done == "a");
+  CHECK(keys["a"].size() == 1);
 }
 
 TEST_CASE_METHOD(limited, "a call that waits for a permit can be cancelled or time out", "[limits]") {

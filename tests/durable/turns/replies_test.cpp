@@ -8,6 +8,7 @@
 #include "durable/actor_registry.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/queue/kept_letter.hpp"
 #include "tests/durable/workflows/saga.hpp"
 
 #include <catch2/generators/catch_generators.hpp>
@@ -251,6 +252,54 @@ TEST_CASE_METHOD(client_world, "a dead letter keeps its turn's key, unless it is
   CHECK(keys[2] == keys[0]);
   CHECK(keys[3] != keys[0]);
   CHECK(keys[4] != keys[0]);
+}
+
+TEST_CASE_METHOD(client_world, "a client cannot choose the key of a turn", "[replies][keys]") {
+  std::vector<std::string> keys;
+  node.add(durable<Account>("payer").on<Deposit>([&keys](turn<Account>& t, Deposit::Reader) {
+    keys.push_back(t.idempotency_key());
+    t.reject("no");
+  }));
+  publish("payer/1", "Deposit", R"({"amount":7})");
+  node.advance(1s);
+  const auto letter = node.take("payer.dead");
+  REQUIRE(letter != nullptr);
+  auto copy = make_envelope("", "payer/1", letter->properties(), true, letter->body());
+  SECTION("by publishing the headers of a dead letter") {}
+  SECTION("by having its own queue dead-letter them") {
+    death event;
+    event.queue = "own";
+    copy = make_dead_letter(*copy, event).value();
+  }
+  SECTION("by having them kept for the actor") {
+    copy = make_kept_letter(*copy, {keep_reason::refused, "payer/1"}, std::chrono::seconds{0});
+  }
+  post(copy);
+  node.advance(1s);
+  // The copy keeps the key that the actor has given it.
+  const auto second = node.take("payer.dead");
+  REQUIRE(second != nullptr);
+  post(make_returned_letter(*second, "payer/1"));
+  REQUIRE(keys.size() == 3);
+  CHECK(keys[1] != keys[0]);
+  CHECK(keys[2] == keys[1]);
+}
+
+TEST_CASE_METHOD(client_world, "the dead letter of a call for workers keeps its key", "[replies][keys]") {
+  node.add(activity<Deposit, Balance>("pay").by_workers().timeout(1min).retry({.attempts_max = 1}));
+  publish("pay/1", "Deposit", R"({"amount":7})");
+  node.advance(1s);
+  const auto first = node.take("pay");
+  REQUIRE(first != nullptr);
+  node.advance(10min);
+  const auto letter = node.take("pay.dead");
+  REQUIRE(letter != nullptr);
+  CHECK(last_queue_of(*letter).value_or("") == "pay/1");
+  post(make_returned_letter(*letter, "pay/1"));
+  node.advance(1s);
+  const auto second = node.take("pay");
+  REQUIRE(second != nullptr);
+  CHECK(message_id_of(second->properties()) == message_id_of(first->properties()));
 }
 
 TEST_CASE_METHOD(client_world, "a late reply is a dead letter for a day, and no problem", "[replies]") {
