@@ -61,6 +61,18 @@ exit_code list_runs(const command_context& c, const run_options& o) {
   return exit_code::ok;
 }
 
+bool is_undo_running(const boost::json::value& step) {
+  return text_at(step, "kind") == "on_failure" && text_at(step, "late_outcome") == "pending";
+}
+
+// A step `on_failure` is done when it is registered. Its late outcome is that of its undo.
+std::string state_of_step(const boost::json::value& step) {
+  const auto late = text_at(step, "late_outcome");
+  if (late.empty() || late == "ended") return text_at(step, "state");
+  if (text_at(step, "kind") == "on_failure") return "undo " + late;
+  return text_at(step, "state") + " (" + late + ")";
+}
+
 void print_run(const command_context& c, const boost::json::value& run) {
   const auto retries = number_at(run, "retries"), resets = number_at(run, "resets");
   const bool cleans_up = part(run, "cleaning_up") == boost::json::value(true);
@@ -107,7 +119,7 @@ void print_heartbeats(const command_context& c, const boost::json::value& run) {
   bool has_any = false;
   for (const auto& step : items_at(run, "steps")) {
     const auto& last = part(step, "heartbeat");
-    if (last.is_null() || text_at(step, "state") == "done") continue;
+    if (last.is_null() || (text_at(step, "state") == "done" && !is_undo_running(step))) continue;
     has_any = true;
     const auto& progress = part(last, "progress");
     table.add_row({std::to_string(number_at(step, "number")), std::to_string(number_at(last, "attempt")),
@@ -120,7 +132,7 @@ void print_heartbeats(const command_context& c, const boost::json::value& run) {
 void print_failed_attempts(const command_context& c, const std::string& name, const boost::json::value& run) {
   std::set<std::uint64_t> open;
   for (const auto& step : items_at(run, "steps")) {
-    if (text_at(step, "state") == "waiting") open.insert(number_at(step, "number"));
+    if (text_at(step, "state") == "waiting" || is_undo_running(step)) open.insert(number_at(step, "number"));
   }
   if (open.empty()) return;
   const auto listed = http_get_json(c.access, path_of_run(name) + "/attempts");
@@ -148,10 +160,9 @@ exit_code show_run(const command_context& c, const run_options& o) {
   text_table table{
       {{"STEP", right}, {"KIND"}, {"NAME"}, {"STATE"}, {"STARTED"}, {"TOOK", right}, {"RESULT"}}};
   for (const auto& step : items_at(*run, "steps")) {
-    const auto failure = text_at(step, "failure"), late = text_at(step, "late_outcome");
+    const auto failure = text_at(step, "failure");
     table.add_row({std::to_string(number_at(step, "number")), text_at(step, "kind"), text_at(step, "name"),
-                   text_at(step, "state") + (late.empty() || late == "ended" ? "" : " (" + late + ")"),
-                   moment_of_run(step, "started_at"), time_of_step(step),
+                   state_of_step(step), moment_of_run(step, "started_at"), time_of_step(step),
                    failure.empty() ? result_of_step(step) : failure});
   }
   c.out << '\n' << table.to_string(c.screen);

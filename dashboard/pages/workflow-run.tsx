@@ -82,6 +82,17 @@ const lateOutcomes: Record<string, string> = {
   retried: 'A later step has retried it.',
 };
 
+/** The late outcome of a step `on_failure` is that of an undo which has not waited for a failure of the run. */
+const undoOutcomes: Record<string, string> = {
+  pending: 'The step before it is being undone.',
+  done: 'The step before it is undone.',
+  failed: 'This undo was given up.',
+  skipped: 'An operator has skipped this undo.',
+};
+
+const lateOutcomeOf = ({ kind, late_outcome }: Step): string | undefined =>
+  (kind === 'on_failure' ? undoOutcomes : lateOutcomes)[late_outcome ?? ''];
+
 function titleOf({ kind, name, until, answers }: Step): string {
   if (kind === 'on_cancel') return 'clean-up';
   if (kind === 'write') return `write to ${shortened(name)}`;
@@ -95,6 +106,8 @@ const cleanUpStates: Record<string, string> = { waiting: 'registered', done: 'tr
 
 function stateOf(step: Step): string {
   if (step.kind === 'answer' && step.failure) return 'refused';
+  if (step.kind === 'on_failure' && step.late_outcome === 'pending') return 'waiting';
+  if (step.kind === 'on_failure' && step.late_outcome === 'failed') return 'failed';
   return (step.kind === 'on_cancel' && cleanUpStates[step.state]) || step.state;
 }
 
@@ -161,7 +174,11 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
   const hasUpdates = useKinds().value?.some(kind => name.startsWith(`${kind.name}/`) && kind.updates?.length);
   const askToSend = (what: 'signal' | 'update') =>
     openSheet(<RunMessage name={name} what={what} awaited={run.waits_for.find(step => step.kind === what)?.name} />);
-  const skippable = (run.state === 'compensating' ? run.waits_for : run.failed_compensations)[0];
+  const skippable =
+    run.state === 'compensating'
+      ? run.waits_for[0]
+      : (run.failed_compensations[0] ?? run.waits_for.find(step => step.late_outcome === 'pending'));
+  const hasFailedUndo = run.state === 'running' && !run.cleaning_up && run.failed_compensations.length > 0;
   const retry = async () => {
     await ask('POST', `${path}/retry`, {});
     return `${shortened(name)} is being retried`;
@@ -204,7 +221,7 @@ function Actions({ name, path, run }: { name: string; path: string; run: Run }) 
   };
   return (
     <>
-      {/failed|stopped/.test(run.state) && <Act run={retry}>Retry</Act>}
+      {(/failed|stopped/.test(run.state) || hasFailedUndo) && <Act run={retry}>Retry</Act>}
       {/running|stopped/.test(run.state) && <Open run={() => askToSend('signal')}>Signal…</Open>}
       {/running|stopped/.test(run.state) && !run.cleaning_up && (
         <>
@@ -283,7 +300,7 @@ function Steps({ name, run, attempts }: { name: string; run: Run; attempts: Atte
                   <Failure text={step.failure} />
                 </div>
               )}
-              {lateOutcomes[step.late_outcome ?? ''] && <p>{lateOutcomes[step.late_outcome!]}</p>}
+              {lateOutcomeOf(step) && <p>{lateOutcomeOf(step)}</p>}
             </div>
           </li>
         );

@@ -11,17 +11,17 @@ reset_plan plan_reset(const std::vector<history_entry>& history, std::uint32_t s
   if (step <= steps.size() && steps.at(step - 1).start->spec.undoes != 0)
     step = steps[step - 1].start->spec.undoes;
   const auto* cut = step <= steps.size() ? steps[step - 1].start : history.data() + history.size();
-  // A step that was open at the cut would be repeated with its key, which its early undo has used up.
+  // A step that was open at the cut would be repeated with its key, which its early undo uses up.
+  // That undo may begin between the plan and the reset, and both must have the same cut.
   for (auto number = std::min<std::size_t>(step, steps.size()); number > 1; --number) {
     const auto& one = steps[number - 2];
-    if (!one.is_unkept() || steps[number - 1].late == nullptr ||
-        (one.seen_end != nullptr && one.seen_end < cut))
-      continue;
+    if (!one.is_unkept() || (one.seen_end != nullptr && one.seen_end < cut)) continue;
+    if (!one.end->is_held && !one.is_closing() && steps[number - 1].late == nullptr) continue;
     cut = one.start;
     step = one.start->step;
   }
   const auto is_dropped = [cut](const step_state& one) {
-    return one.start >= cut || one.is_open() || one.is_held || (one.end != nullptr && one.end >= cut);
+    return one.start >= cut || one.is_open() || (one.end != nullptr && one.end >= cut);
   };
   std::set<std::uint32_t> refused;
   for (const auto& entry : history) {

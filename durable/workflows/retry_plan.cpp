@@ -101,7 +101,9 @@ std::vector<history_entry> with_late_entries(std::vector<history_entry> kept,
     if (entry.what != history_entry::event::started) continue;
     const auto& step = before.at(entry.step - 1);
     if (!after.at(entry.step - 1).is_open()) {
-      if (step.late != nullptr) late.push_back(*step.late);
+      // A step that is repeated may need its undo again.
+      const bool is_undo_due = entry.spec.undoes != 0 && after.at(entry.spec.undoes - 1).is_open();
+      if (step.late != nullptr && !is_undo_due) late.push_back(*step.late);
     } else if (step.is_refused_by(step.end)) {
       entry.spec.call_id = 0;
     }

@@ -56,6 +56,8 @@ void run_commands::on_cancel(const std::string& reason) {
   const auto why = reason.empty() ? "the run was cancelled" : "the run was cancelled: " + reason;
   if (run_.is_cleaning_up() || run_.is_cancellation_deferred()) {
     if (!stop_reason(turn_).empty()) skip_cleanup();
+  } else if (run_.is_finishing && !run_.next_input) {
+    return refuse("the run cannot be cancelled: its code has returned, and it only waits for an undo");
   } else if (must_defer_cancellation()) {
     defer_cancellation(why);
   } else if (run_.state <= run_state::running ||
@@ -71,8 +73,9 @@ void run_commands::on_cancel(const std::string& reason) {
 }
 
 bool run_commands::must_defer_cancellation() {
-  if (run_.state != run_state::running || run_.is_finishing || !stop_reason(turn_).empty()) return false;
+  if (run_.state != run_state::running || !stop_reason(turn_).empty()) return false;
   // The code has had no turn in which to register its clean-up again.
+  if (run_.is_finishing) return true;
   if (run_.entry_count == 1) return history_.has_continued();
   const auto entries = history_.read();
   if (open_cancel_step(entries) == 0 && !wants_unwinding(entries)) return false;
@@ -96,6 +99,8 @@ void run_commands::on_deferred_cancellation() {
   const bool had_begun = run_.entry_count > 1;
   driver_.resume();
   if (is_waiting() || !run_.is_cancellation_deferred()) return;
+  // The end of the last early undo repeats this message.
+  if (run_.is_finishing && !history_.undoing.empty()) return;
   // Code that only continues as new must not defer it for ever.
   const bool may_have_more = run_.signal_count + run_.update_count < unread ||
                              (had_begun && run_.entry_count == 1) || !stop_reason(turn_).empty();

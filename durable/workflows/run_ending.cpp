@@ -175,6 +175,8 @@ void run_ending::after_early_undos() {
   if (run_.is_undo_stuck || run_.has_failed_compensation) note_unresolved();
   if (!history_.undoing.empty()) return;
   if (run_.is_finishing) wake_later();
+  if (run_.is_finishing && run_.is_cancellation_deferred())
+    turn_.post_step(steps_.correlation_of(0, step_id::role::cancellation));
   if (run_.has_ended()) turn_.remind_step(run_reminder, workflow_.retention, steps_.correlation_of(0));
 }
 
@@ -275,6 +277,7 @@ void run_ending::note_unresolved() {
 std::string run_ending::undo_in_doubt() const {
   if (run_.has_ended() && !history_.undoing.empty()) return "the undo of a step has not ended yet";
   const bool is_completed = run_.state == run_state::completed;
+  if (is_completed && run_.has_failed_compensation) return "retry or skip its failed compensation";
   if (run_.warning.empty() ||
       (!is_completed && run_.state != run_state::failed && run_.state != run_state::cancelled))
     return {};

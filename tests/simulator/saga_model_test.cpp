@@ -300,7 +300,9 @@ private:
       messages_.before_erasure(describe(0).value());
     }
     const auto outcome = start_with_signal(0, id_reuse::start_new);
-    if ((outcome == "started") != must_start && outcome.find("may still succeed") == std::string::npos)
+    const bool owes_undo =
+        outcome.find("may still succeed") != std::string::npos || outcome.ends_with("has not ended yet");
+    if ((outcome == "started") != must_start && !owes_undo)
       ledger_.report("a start has ignored its policy", {});
   }
 

@@ -84,9 +84,11 @@ TEST_CASE_METHOD(banks, "a completed run is kept until it has undone a very late
   node.advance(2min);
   CHECK(result() == 2);
   CHECK(!is_listed());
-  node.advance(35 * 24h);
+  node.sleep(35 * 24h);
+  node.advance(1min);
   CHECK(is_listed());
-  node.advance(5 * 24h);
+  node.sleep(5 * 24h);
+  node.advance(1min);
   CHECK(digits() == 21);
   CHECK(!is_listed());
 }
@@ -111,6 +113,42 @@ TEST_CASE_METHOD(banks, "a run undoes the loser of a race before it completes or
   node.advance(15s);
   CHECK(result() == 5);
   CHECK(digits() == 1);
+}
+
+TEST_CASE_METHOD(banks, "a cancellation skips no clean-up while ended code waits for an undo", "[undo]") {
+  const bool continues = GENERATE(false, true);
+  add_slow_bank(20s);
+  add([continues](workflow& w, Deposit::Reader in) -> flow<Balance> {
+    const auto guard = w.on_cancel([&w]() -> flow<> {
+      w.send<Transfer>("seat/1", amount(2));
+      co_return;
+    });
+    if (in.getAmount() == 0) co_await w.sleep(1h);
+    const auto charge = slow_charge(w, 1h);
+    co_await w.any(charge, w.sleep(1s));
+    if (continues) w.continue_as_new<Deposit>(amount(0));
+    co_return amount(5);
+  });
+  start();
+  node.advance(15s);
+  node.cancel_run("run/1");
+  node.advance(1min);
+  CHECK(field("state") == (continues ? "cancelled" : "completed"));
+  CHECK(digits() == (continues ? 12U : 1U));
+}
+
+TEST_CASE_METHOD(banks, "the plan of a reset includes a step whose undo is still to come", "[undo]") {
+  add_slow_bank(20s);
+  add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    const auto charge = slow_charge(w, 10s);
+    co_await w.race(charge, w.sleep(1s));
+    co_await w.sleep(1h);
+    const auto paid = co_await charge;
+    co_return amount(paid ? 1 : 0);
+  });
+  start();
+  node.advance(15s);
+  CHECK(node.plan_reset("run/1", 4).value().step == 1);
 }
 
 TEST_CASE_METHOD(banks, "a step is undone once if its run then fails or is cancelled", "[undo]") {

@@ -141,7 +141,7 @@ class cell:
         self.bank.visits[-1].end("return")
 
     def no_undo_yet(self) -> None:
-        poll("the run compensates", lambda: self.describe()["state"] != "running", WITHIN, 0.1)
+        poll("the run waits for the attempt", lambda: any(step["late_outcome"] == "pending" for step in self.describe()["steps"]), WITHIN, 0.1)
         equal(self.bank.accept(0.5), None, "a visit while the attempt runs")
 
     def no_undo_within_stop_time(self) -> None:
