@@ -157,7 +157,8 @@ class History:
 
     def _replace(self):
         run = self._auditor.describe()
-        if is_active(run):
+        # A completed run waits for an undo that was retried.
+        if is_active(run) or run.waits_for:
             return
         self._auditor.audit()
         must_start = run.state != "compensation_failed"

@@ -244,7 +244,8 @@ export class History implements World {
 
   async #replace(): Promise<void> {
     const run = (await this.#describe(0))!;
-    if (isActive(run)) return;
+    // A completed run waits for an undo that was retried.
+    if (isActive(run) || run.waits_for.length > 0) return;
     await this.#audit(false);
     const mustStart = run.state !== 'compensation_failed';
     if (mustStart) {
