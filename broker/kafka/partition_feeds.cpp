@@ -63,11 +63,11 @@ void partition_feeds::follow(const topology& where, const exchange_state& topic)
     auto& one = all_[key];
     if (!one.cursor || one.arguments != binding->arguments ||
         one.subscribed_type.has_value() != (binding->id == subscription_binding))
-      start(one, *binding);
+      start(one, *binding, where);
   }
 }
 
-void partition_feeds::start(feed& one, const binding_definition& binding) {
+void partition_feeds::start(feed& one, const binding_definition& binding, const topology& where) {
   auto arguments = decode_arguments(binding.arguments);
   if (!arguments) arguments = field_table{};
   auto from = stream_start_of(*arguments, of_.node.clock.date());
@@ -84,8 +84,11 @@ void partition_feeds::start(feed& one, const binding_definition& binding) {
   one.dead_letter_exchange = feed_argument(*arguments, "x-dead-letter-exchange");
   const auto type = feed_argument(*arguments, "x-type");
   one.subscribed_type = binding.id == subscription_binding ? type : std::nullopt;
+  const auto* const queue = where.find_queue(one.destination);
+  const bool is_for_actors = queue != nullptr ? (*queue)->of_actor : one.destination.ends_with('/');
   one.cursor = std::make_shared<record_cursor>(
-      of_, reads_, from, feed_marks{of_.port.origin->name, one.subscribed_type ? "" : type.value_or("")});
+      of_, reads_, from,
+      feed_marks{of_.port.origin->name, one.subscribed_type ? "" : type.value_or(""), is_for_actors});
 }
 
 void partition_feeds::rewind_to_end() {

@@ -52,7 +52,7 @@ private:
     std::string reason{};
   };
 
-  void start(feed& one, const binding_definition& binding);
+  void start(feed& one, const binding_definition& binding, const topology& where);
   void remove(const std::string& key);
   [[nodiscard]] bool has_stored_subscription(const std::string& key) const;
   [[nodiscard]] std::int64_t forward(const std::string& key, feed& one, outgoing& write,

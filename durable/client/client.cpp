@@ -20,6 +20,7 @@
 #include "durable/requests/request_port.hpp"
 #include "durable/wait_reasons.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 #include "mailbox/routing/topic_arguments.hpp"
 #include "persist/lmdb/fatal_signals.hpp"
@@ -63,6 +64,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     bool rejected = false;
     bool is_replicated = false;        // one of them is
     std::uint64_t question = 0;        // the id of its call, if it waits for a reply
+    bool needs_stamp = false;          // if its exchange routes it to an actor
     std::vector<node_number> homes{};  // of those mailboxes that live on other nodes
   };
   struct asked {
@@ -73,7 +75,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   broker& node;
   std::unique_ptr<request_port> port;
-  std::uint64_t sender = 0;  // of its sends to actors
+  std::uint64_t sender = 0;  // of its messages to actors
 
   blocked_publishes blocked{node, [this](std::chrono::milliseconds delay) {
                               caf::delayed_anon_send(port->handle(), delay, reply{unblock_token, done{}});
@@ -116,7 +118,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
                                        .is_json = is_json,
                                        .stamp = {.sender = is_ordered ? sender : 0}},
                                       m.body);
-    if (!deadline) return submit(std::move(message), correlation);
+    if (!deadline) return submit(std::move(message), correlation, /*needs_stamp=*/!exchange.empty());
     auto& context = node.context();
     constexpr std::chrono::milliseconds deadline_max = std::chrono::years{100};
     if (deadline->count() <= 0) return at_once<void>(refused("a deadline must be at least 1 ms"));
@@ -125,8 +127,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
     return limited ? submit(std::move(*limited), correlation) : at_once<void>(limited.error());
   }
 
-  std::future<result<void>> submit(envelope_ptr message, std::string_view correlation) {
+  std::future<result<void>> submit(envelope_ptr message, std::string_view correlation,
+                                   bool needs_stamp = false) {
     pending entry;
+    entry.needs_stamp = needs_stamp;
     entry.question = call_id_in(correlation);
     auto out = entry.sent.get_future();
     if (const auto vhost = node.context().actors_vhost.lock();
@@ -174,6 +178,9 @@ struct client::state : std::enable_shared_from_this<client::state> {
     const auto chance = exchange.empty() ? 0 : context.next_chance();
     if (const auto no = path.route(*where, *source, *message, message->routing_key(), chance, route))
       return finish(entry, refused(no->text));
+    if (entry.needs_stamp &&
+        std::ranges::any_of(route.queues, [](const queue_ptr& to) { return to->of_actor; }))
+      message = with_stamp(message, {.sender = sender});
     context.mark_fan_out(message, route.queues.size());
     path.record(*message, route.queues, route.figures, {});
     path.flush();

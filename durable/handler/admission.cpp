@@ -142,7 +142,7 @@ private:
             last_queue_of(message_) == actor_.name);
   }
 
-  // Returns true if the reply has come before this timeout, and is still retried or stashed.
+  // Returns true if the reply has come before this timeout, and is still retried, stashed or held.
   [[nodiscard]] result<bool> has_earlier_reply() const {
     constexpr std::size_t page_size = 256;
     const auto* const box = asked_.when.box;
@@ -154,7 +154,7 @@ private:
       return loaded ? std::move(*loaded) : std::vector<loaded_message>{};
     };
     for (std::optional<sequence> from = box->oldest(); from && *from < asked_.message.at;) {
-      const auto page = box->look(*from, page_size, read);
+      const auto page = box->look(*from, page_size, read, /*skips_hidden=*/true);
       if (failure) return *failure;
       for (const auto& one : page.messages) {
         if (one.at < asked_.message.at &&

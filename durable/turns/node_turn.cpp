@@ -24,6 +24,7 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/message/sender_stamp.hpp"
+#include "mailbox/queue/mailbox.hpp"
 
 #include <algorithm>
 
@@ -40,21 +41,43 @@ typed_message due_message() {
   return {std::string{requests::due_type}, std::as_bytes(std::span{body}), body_format::json};
 }
 
-// A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
-bool is_full_for(const journal& from, const queue_port& to) {
-  if (from.group() == group_id{} || to.is_forwarding_port()) return to.is_full();
-  if (to.group != from.group()) return false;
-  const auto led = to.path.empty() ? to.led.load() : to.origin->node.durable->find_led(to.origin->name);
-  return led && led->is_full();
+// An actor's messages that wait for a retry, or behind one, count toward its length. A sender whose own mailbox is full
+// ignores them: two full actors that send to each other would otherwise both wait until their messages are dead-lettered.
+bool is_full_with_delayed(const raw_turn::parts& sender, const queue_port& to) {
+  if (to.is_full()) return true;
+  const std::uint64_t delayed = to.path.empty() ? 0 : to.delayed.load(std::memory_order_relaxed);
+  if (delayed == 0) [[likely]]
+    return false;
+  const auto rules = to.rules();
+  if (rules->on_overflow == mailbox_rules::overflow::drop_head || !rules->length_max ||
+      to.ready.load(std::memory_order_relaxed) + delayed < *rules->length_max)
+    return false;
+  const auto& own_max = sender.kind.rules.length_max;
+  return !own_max || sender.when.box == nullptr || sender.when.box->whole_count() < *own_max;
 }
 
-// Returns true if the receiver is an actor that keeps the order of this sender. The calls of an activity, the messages of
-// the node's own actors and the replies to steps are independent of each other.
+// A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
+bool is_full_for(const raw_turn::parts& sender, const queue_port& to) {
+  const auto& from = sender.writes;
+  if (from.group() == group_id{} || to.is_forwarding_port()) return is_full_with_delayed(sender, to);
+  if (to.group != from.group()) return false;
+  const auto led = to.path.empty() ? to.led.load() : to.origin->node.durable->find_led(to.origin->name);
+  return led && is_full_with_delayed(sender, *led);
+}
+
+// The messages of an activity and of the node's own actors are independent of each other.
+bool is_ordered_sender(const actor_kind& kind) {
+  return !kind.is_activity() && !is_internal_actor(kind.name);
+}
+
+// Returns true if the message lacks a stamp, and the receiver is an actor that keeps the order of this sender. The replies
+// to steps and the node's commands are independent.
 bool needs_stamp(const raw_turn::parts& from, const queue_port& to, const envelope& message) {
-  if (from.kind.is_activity() || is_internal_actor(from.kind.name)) return false;
+  if (may_have_stamp(message.properties()) || !is_ordered_sender(from.kind)) return false;
   if (to.is_forwarding_port()) return to.subscriber != nullptr;
   return !to.path.empty() && !is_name_of_client(to.origin->name) &&
-         !requests::is_step(to.origin->name, correlation_id_of(message.properties()).value_or(""));
+         !requests::is_step(to.origin->name, correlation_id_of(message.properties()).value_or("")) &&
+         !order_text::in(message);
 }
 
 envelope_ptr stamped_by(const raw_turn::parts& turn, const envelope_ptr& message) {
@@ -171,7 +194,7 @@ void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, con
   const auto& in = context();
   envelope_ptr stamped;
   for (auto port : targets) {
-    if (must_exist && is_full_for(in.writes, *port)) {
+    if (must_exist && is_full_for(in, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +
                        "' is full and rejects messages: slow down, or raise its maximum length"};
     }
@@ -210,7 +233,7 @@ std::string node_turn::idempotency_key() const {
 }
 
 envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, const typed_message& m,
-                             const extras& with) const {
+                             const extras& with, bool is_stamped) const {
   // A tombstone has no body.
   if (!with.is_change || !m.body.empty()) check_message(exchange, key, m);
   const auto expiration =
@@ -242,7 +265,15 @@ envelope_ptr node_turn::make(std::string_view exchange, std::string_view key, co
   std::string encoded;
   encoded.reserve(usual_properties_size);
   encode_property_views(properties, encoded);
+  if (is_stamped) append_stamp(encoded, {.sender = sender_named(p_.name)});
   return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
+}
+
+envelope_ptr node_turn::make_for(std::string_view to, const typed_message& m, const extras& with) const {
+  const bool is_stamped = !is_name_of_client(to) && !to.starts_with("amq.") &&
+                          to.find('/') != std::string_view::npos && with.delay.count() == 0 &&
+                          is_ordered_sender(p_.kind) && !requests::is_step(to, with.correlation);
+  return make("", to, m, with, is_stamped);
 }
 
 bool node_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
@@ -295,7 +326,7 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
     sender.add(std::string{sending_actor_header}, field_value::of_string(p_.name));
     named.headers = &sender;
   }
-  const auto message = make("", to, m, named);
+  const auto message = make_for(to, m, named);
   const auto known = must_exist ? kinds_of(p_.node).check_type(to, m.type) : result<void>{};
   if (known) return (void)deliver(message, must_exist, to);
   const auto receiver = kinds_of(p_.node).find_kind(kind_in_name(to));
@@ -304,7 +335,7 @@ void node_turn::post_raw(std::string_view to, const typed_message& m, const extr
   auto other = translate(p_.kind, receiver.get(), m, message_role::by_name);
   if (!other && is_reply) other = translate(p_.kind, receiver.get(), m, message_role::reply);
   if (!other) throw turn_error{known.error().text};
-  deliver(make("", to, other->view(), named), must_exist, to);
+  deliver(make_for(to, other->view(), named), must_exist, to);
 }
 
 void node_turn::start_raw(std::string_view activity, const typed_message& m, std::string_view correlation,

@@ -84,7 +84,9 @@ private:
   void on_forget() override;
 
   [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
-                                  const extras& with) const;
+                                  const extras& with, bool is_stamped = false) const;
+  // Stamps the message if its address shows that it needs that, so that `send_to` does not have to copy it.
+  [[nodiscard]] envelope_ptr make_for(std::string_view to, const typed_message& m, const extras& with) const;
   // Returns false if the message would be stored, and has no receiver.
   bool deliver(envelope_ptr message, bool must_exist, std::string_view to);
   // A message for a missing queue goes to the kept messages. The turn fails if they have no room for it.

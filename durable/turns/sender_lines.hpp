@@ -10,6 +10,7 @@
 //             2. A message is admitted only if all earlier ones of its line are admitted, and so have their turns before it.
 //             3. Held messages wake in groups that double in size from the last failure on. So a failure holds again
 //                at most as many as have been handled since the one before.
+// Limits      `held_count_max`. From there on, the owner leaves new messages in the mailbox, where they need no memory.
 // Threads     a plain value.
 #pragma once
 
@@ -26,10 +27,15 @@ namespace posthorn {
 
 class sender_lines {
 public:
-  static constexpr std::size_t group_size_max = 256;
+  static constexpr std::size_t group_size_max = 256, held_count_max = 100'000;
 
   [[nodiscard]] bool empty() const noexcept { return lines_.empty(); }
   [[nodiscard]] std::size_t held_count() const noexcept { return held_count_; }
+  [[nodiscard]] bool is_full() const noexcept { return held_count_ >= held_count_max; }
+  // Returns the last message of all lines, or 0.
+  [[nodiscard]] sequence last() const noexcept {
+    return senders_.empty() ? sequence{} : senders_.rbegin()->first;
+  }
 
   // The message comes again later. It must be the first of its sender, which must not be 0.
   void on_failed(std::uint64_t sender, sequence at);

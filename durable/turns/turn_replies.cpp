@@ -143,9 +143,9 @@ void node_turn::reply_raw(const reply_address& caller, const typed_message& m, r
       way == reply_way::sent && !is_for_client
           ? translate(p_.kind, kinds_of(p_.node).find_kind(kind_in_name(to)).get(), m, message_role::reply)
           : std::nullopt;
-  auto message =
-      make("", to, other ? other->view() : m,
-           {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
+  auto message = make_for(
+      to, other ? other->view() : m,
+      {.correlation = caller.correlation, .with_reply_to = way == reply_way::sent, .headers = &headers});
   if (way == reply_way::now && !first_reply_) first_reply_ = message;
   if (way == reply_way::sent && is_for_client) served_callers_.push_back(to);
   if (p_.is_watched) return void(watch_reply_ = std::move(message));

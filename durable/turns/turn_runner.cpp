@@ -279,7 +279,8 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     end_slept_problems();
   // The pending message may have been removed.
   if (!is_pending_) pending_since_ = 0;
-  box_.set_credit(own_, plenty);
+  lacks_credit_ = lines_.is_full() && holds_too_many();
+  box_.set_credit(own_, lacks_credit_ ? 0 : plenty);
   save(to);
   node_.reached("turn.finished");
   arm_timers(now);

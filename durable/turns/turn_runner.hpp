@@ -7,8 +7,8 @@
 //
 // Messages are taken one at a time and in order. When one fails, the actor ends with the failure as its reason, and its
 // successor starts at once. The message stands aside, longer each time, and so do the later ones of its sender. Others go on,
-// unless the kind wants a strict order. While one after the other fails, they are tried slowly, for it may be that nothing works just now. The
-// calls of an activity are exempt from that.
+// unless the kind wants a strict order. While one after the other fails, they are tried slowly, for it may be that nothing
+// works just now. The calls of an activity are exempt from that.
 //
 // A successor keeps the timers only after a failed turn. Messages that were set aside come again.
 //
@@ -64,8 +64,9 @@ public:
   bool take(effects& fx, outgoing& to, std::int64_t now);
   // There is more to take at once.
   [[nodiscard]] bool wants_turn(std::int64_t now) const {
-    return (!to_take_.empty() || timers_.waiting() != nullptr || needs_dispatch_) && !is_pending_ &&
-           may_take(now);
+    return (!to_take_.empty() || timers_.waiting() != nullptr || needs_dispatch_ ||
+            (lacks_credit_ && !holds_too_many())) &&
+           !is_pending_ && may_take(now);
   }
   // Delivers the reply into `fx` if it can have its turn at once. Otherwise, the offer is declined.
   void take_offer(std::shared_ptr<result_offer> offer, effects& fx, std::int64_t now);
@@ -184,6 +185,8 @@ private:
   void end_slept_problems();
   void arm_timers(std::int64_t now);
   [[nodiscard]] bool orders_senders() const;
+  // Returns true if the lines are full, and the next message of the mailbox might add to them.
+  [[nodiscard]] bool holds_too_many() const noexcept;
   void hold_successors_of(sequence at, const envelope& message);
   void release_successors_of(sequence at);
   void line_up(delivery message);
@@ -238,6 +241,7 @@ private:
   std::size_t reported_held_count_ = 0;
   bool needs_dispatch_ = false;  // Holding or waking messages has given the mailbox more to deliver.
   bool has_given_back_ = false;
+  bool lacks_credit_ = false;  // It held too many messages when it last set its credit.
 };
 
 }  // namespace posthorn

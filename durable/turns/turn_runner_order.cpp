@@ -36,6 +36,10 @@ bool turn_runner::orders_senders() const {
          !is_internal_actor(port_.origin->name) && node_.faults.in_workflows != "retry_overtaken";
 }
 
+bool turn_runner::holds_too_many() const noexcept {
+  return lines_.is_full() && lines_.last() < box_.next_in_turn().value_or(sequence_end);
+}
+
 void turn_runner::hold_successors_of(sequence at, const envelope& message) {
   const auto sender = ordered_sender_of(message, port_.origin->name);
   if (sender == 0 || !orders_senders()) return;
@@ -54,7 +58,9 @@ void turn_runner::line_up(delivery message) {
     to_take_.push_back(std::move(message));
     return;
   }
-  box_.defer(own_, message.at);
+  // The timeout of an ask looks for its reply among the earlier messages.
+  const auto correlation = correlation_id_of(message.message->properties()).value_or("");
+  box_.defer(own_, message.at, /*is_hidden=*/!correlation.starts_with(requests::question_start));
   needs_dispatch_ = needs_dispatch_ || box_.ready_count() != 0;
 }
 

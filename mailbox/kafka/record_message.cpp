@@ -2,6 +2,7 @@
 
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/message/sender_stamp.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 
 #include <list>
@@ -71,6 +72,7 @@ void add_feed_marks(basic_properties& to, const feed_marks& feed, std::int64_t o
   to.delivery_mode = std::uint8_t{2};
   to.headers->set("x-kafka-partition", field_value::of_string(feed.partition));
   to.headers->set(stream_offset_header, field_value::of_long(offset));
+  if (feed.is_for_actors) to.cluster_id.reset();
   if (!feed.type.empty()) to.type = feed.type;
   if (to.type && !to.content_type && looks_like_json_object(body)) to.content_type = "application/json";
 }
@@ -93,6 +95,8 @@ envelope_ptr message_of_record(std::string_view topic, const log_batch& batch, c
   if (feed) add_feed_marks(*properties, *feed, batch.offset + record.offset_delta, body);
   std::string encoded;
   encode_properties(*properties, encoded);
+  if (feed && feed->is_for_actors)
+    append_stamp(encoded, {.sender = sender_named(feed->partition, "partition ")});
   return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, std::as_bytes(std::span{body}),
                        {.by_key_alone = true});
 }

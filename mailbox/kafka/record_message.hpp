@@ -12,7 +12,8 @@ namespace posthorn::kafka {
 // A feed's messages are persistent, and name their partition and offset.
 struct feed_marks {
   std::string partition;
-  std::string type{};  // From x-type; empty if the binding has none.
+  std::string type{};          // From x-type; empty if the binding has none.
+  bool is_for_actors = false;  // The messages name the partition as their sender: see sender_stamp.hpp.
 };
 
 // `batch` is the one that contains the record.

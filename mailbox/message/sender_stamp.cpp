@@ -1,5 +1,6 @@
 #include "mailbox/message/sender_stamp.hpp"
 
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <array>
@@ -28,13 +29,14 @@ void append_stamp_part(std::string& to, char prefix, std::uint64_t number) {
 
 }  // namespace
 
-// This is FNV-1a. A collision only makes one sender wait for another.
+// A collision only makes one sender wait for another.
 std::uint64_t sender_named(std::string_view name, std::string_view scope) noexcept {
-  std::uint64_t hash = 0xCBF2'9CE4'8422'2325;
-  for (const auto part : {scope, name}) {
-    for (const char c : part) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100'0000'01B3;
-  }
+  const auto hash = lasting_hash(name, lasting_hash(scope));
   return hash != 0 ? hash : 1;
+}
+
+bool may_have_stamp(std::span<const std::byte> properties) noexcept {
+  return properties.size() >= 2 && (std::to_integer<unsigned>(properties[1]) & stamp_flag) != 0;
 }
 
 sender_stamp stamp_of(std::span<const std::byte> properties) noexcept {
@@ -65,7 +67,7 @@ envelope_ptr with_stamp(const envelope_ptr& message, const sender_stamp& stamp) 
   std::string properties;
   properties.reserve(given.size() + stamp_size_max + 1);
   if (!given.empty()) properties.append(reinterpret_cast<const char*>(given.data()), given.size());
-  if (!given.empty() && (low_flags_in(properties) & stamp_flag) != 0) {
+  if (may_have_stamp(given)) {
     const auto former = detail::offset_of(given, property::cluster_id);
     if (former < 0) return message;
     properties.resize(static_cast<std::size_t>(former));

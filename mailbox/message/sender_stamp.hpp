@@ -27,6 +27,8 @@ struct sender_stamp {
 // Returns a number other than 0, which is the same on every node and in every release.
 [[nodiscard]] std::uint64_t sender_named(std::string_view name, std::string_view scope = {}) noexcept;
 
+// Returns true if the properties have a `cluster_id`. It reads only their flags.
+[[nodiscard]] bool may_have_stamp(std::span<const std::byte> properties) noexcept;
 // Returns an empty stamp if the properties have none.
 [[nodiscard]] sender_stamp stamp_of(std::span<const std::byte> properties) noexcept;
 // The encoded properties must not have a `cluster_id`.

@@ -250,8 +250,8 @@ public:
   void set_aside(consumer_id holder, consumer_id aside, std::span<const sequence_range> which);
 
   // The held message waits like a delayed one, until `end_deferral` or its expiry. No delivery is counted, and nothing is
-  // written, so it is ready after a restart.
-  void defer(consumer_id holder, sequence at);
+  // written, so it is ready after a restart. `look` can pass over any number of hidden messages in one step.
+  void defer(consumer_id holder, sequence at, bool is_hidden);
   // Makes the message ready if it is deferred.
   void end_deferral(sequence at);
   // Returns true if a message that was once handed out is held, has come back, or waits for a time.
@@ -295,7 +295,8 @@ public:
   std::uint64_t purge(effects& out);
 
   // Gives up to `count_max` messages from this sequence on, whatever their state, and about 1 MiB at most. Changes nothing.
-  [[nodiscard]] message_page look(sequence from, std::size_t count_max, const store_reader& read) const;
+  [[nodiscard]] message_page look(sequence from, std::size_t count_max, const store_reader& read,
+                                  bool skips_hidden = false) const;
   // These messages, which `look` has just shown as waiting, leave; the next batch `moves`. Messages in the bin stay in the
   // store, or get there, and the mailbox neither reads nor erases them.
   enum class keep : bool { nowhere, in_bin };
@@ -551,6 +552,7 @@ private:
     death_reason why = death_reason::expired;
     bool is_turned_away = false;  // see `dead_letter`
     bool is_deferred = false;     // It is due only when it expires.
+    bool is_hidden = false;       // see `defer`
   };
   // Only a mailbox that has rules has one.
   struct rule_book {
@@ -565,6 +567,8 @@ private:
     std::uint64_t taken_count = 0;     // of a quorum queue, how often one was handed out behind its turn
     sequence taken_last{};             // of a quorum queue, the highest sequence that was handed out
     std::map<sequence, parked_entry> parked;
+    sequence_set
+        hidden;  // It covers the hidden ones among these and no others, and may cover the gaps between them.
     std::set<std::pair<std::int64_t, sequence>> wakes;  // of those that are due at a time
     std::vector<sequence> unshed;                 // of those whose bodies are still in memory, and others
     std::uint64_t parked_size = 0;                // bytes, as they count for the limits
@@ -583,8 +587,8 @@ private:
     std::map<sequence, modification> modified;  // Each of these messages is also in return_counts_.
     std::size_t annotations_size = 0;
     std::uint64_t reserved_count = 0, reserved_size = 0;
-    std::shared_ptr<refused_sends>
-        refused;  // It is null unless a sender has to repeat a message, and is never shared.
+    // It is null unless a sender has to repeat a message, and is never shared.
+    std::shared_ptr<refused_sends> refused;
   };
 
   [[nodiscard]] static std::shared_ptr<const mailbox_rules> no_rules();
@@ -664,6 +668,7 @@ private:
   [[nodiscard]] bool stands_aside(blame why) const noexcept;
   void stand_aside(entry e, std::int64_t now);
   void park(parked_entry p);
+  void update_hidden(sequence at, bool is_hidden);
   void wake_parked(std::int64_t now, effects& out);
   void tell_dead(const parked_entry& p, const envelope_ptr& message, effects& out);
   void shed_parked();
@@ -726,7 +731,8 @@ private:
   void shed_held();
   void sort_spills();
   [[nodiscard]] seen_message seen_as(const entry& e, message_state state, consumer_id by = {}) const;
-  [[nodiscard]] std::vector<seen_message> entries_from(sequence from, std::size_t count_max) const;
+  [[nodiscard]] std::vector<seen_message> entries_from(sequence from, std::size_t count_max,
+                                                       bool skips_hidden) const;
   [[nodiscard]] std::optional<sequence_range> unread_between(sequence first, sequence last) const;
   [[nodiscard]] bool is_unread(const loaded_message& m) const;
   [[nodiscard]] sequence first_not_left_out(sequence from) const noexcept;

@@ -6,6 +6,7 @@
 #include "mailbox/queue/rejected_mark.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 namespace posthorn {
 
@@ -72,12 +73,25 @@ void mailbox::park(parked_entry p) {
   if (p.e.message && stored(p.e)) resident_ -= std::exchange(p.e.message, nullptr)->footprint();
   auto& unshed = book_->unshed;
   if (p.e.message) unshed.push_back(at);
+  if (p.is_hidden || !book_->hidden.empty()) update_hidden(at, p.is_hidden);
   book_->parked.emplace(at, std::move(p));
   // Non-persistent messages may never see a commit, which would prune the list.
   if (unshed.size() <= 2 * book_->parked.size()) return;
   std::sort(unshed.begin(), unshed.end());
   unshed.erase(std::unique(unshed.begin(), unshed.end()), unshed.end());
   shed_parked();
+}
+
+// The message is about to be parked. One that leaves needs no update, because it only leaves a gap.
+void mailbox::update_hidden(sequence at, bool is_hidden) {
+  const auto& parked = book_->parked;
+  auto& hidden = book_->hidden;
+  hidden.remove(
+      sequence_range{{}, parked.empty() ? sequence_end : sequence{parked.begin()->first.value - 1}});
+  if (!is_hidden) return hidden.remove(sequence_range{at, at});
+  const auto next = parked.lower_bound(at);
+  const bool follows_hidden = next != parked.begin() && std::prev(next)->second.is_hidden;
+  hidden.add(sequence_range{follows_hidden ? std::prev(next)->first : at, at});
 }
 
 // A message that the store has by now needs no body in memory.

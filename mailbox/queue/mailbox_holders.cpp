@@ -547,7 +547,7 @@ void mailbox::set_aside(consumer_id from, consumer_id aside, std::span<const seq
   drop_if_idle(k);
 }
 
-void mailbox::defer(consumer_id id, sequence at) {
+void mailbox::defer(consumer_id id, sequence at, bool is_hidden) {
   const auto found = holders_.find(id);
   if (found == holders_.end()) return;
   if (!book_) book_ = std::make_unique<rule_book>();
@@ -555,7 +555,7 @@ void mailbox::defer(consumer_id id, sequence at) {
   take_held(*found->second, which, left::unanswered, [&](entry& e) {
     if (e.counted && std::exchange(return_counts_.at(e.at).out, false)) store_counts(e);
     const std::int64_t due = e.expires_at < arrival_offset ? e.expires_at : 0;
-    park({.e = std::move(e), .due = due, .is_deferred = true});
+    park({.e = std::move(e), .due = due, .is_deferred = true, .is_hidden = is_hidden});
   });
   after_taking(*found->second);
 }

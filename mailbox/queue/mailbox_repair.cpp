@@ -30,8 +30,9 @@ void take_entries(ring<Entry>& sorted, const sequence_set& wanted, std::vector<E
 
 // --- looking ----------------------------------------------------------------------------------------------------
 
-message_page mailbox::look(sequence from, std::size_t count_max, const store_reader& read) const {
-  message_page page{entries_from(from, count_max)};
+message_page mailbox::look(sequence from, std::size_t count_max, const store_reader& read,
+                           bool skips_hidden) const {
+  message_page page{entries_from(from, count_max, skips_hidden)};
   auto& found = page.messages;
   // Both lists are cut somewhere, and together they are whole up to the earlier cut.
   auto whole_up_to = found.size() == count_max ? found.back().at : sequence_end;
@@ -61,7 +62,7 @@ message_page mailbox::look(sequence from, std::size_t count_max, const store_rea
 }
 
 sequence mailbox::oldest() const {
-  const auto first = entries_from({}, 1);
+  const auto first = entries_from({}, 1, /*skips_hidden=*/false);
   const auto unread = unread_between({}, sequence_end);
   return std::min(first.empty() ? next_ : first.front().at, unread ? unread->first : next_);
 }
@@ -72,7 +73,8 @@ seen_message mailbox::seen_as(const entry& e, message_state state, consumer_id b
 }
 
 // The first messages from this sequence on that stand in no hole, in order. Some have no body.
-std::vector<seen_message> mailbox::entries_from(sequence from, std::size_t count_max) const {
+std::vector<seen_message> mailbox::entries_from(sequence from, std::size_t count_max,
+                                                bool skips_hidden) const {
   std::map<sequence, seen_message> first;
   // False: there are enough in front of it.
   const auto offer = [&](const entry& e, message_state state, consumer_id by = {}) {
@@ -92,8 +94,15 @@ std::vector<seen_message> mailbox::entries_from(sequence from, std::size_t count
   for (const auto& [id, h] : holders_) offer_ring(h->held, message_state::held, id);
   for (const auto& [position, e] : returned_) offer(e, message_state::ready);
   if (book_) {
-    for (auto p = book_->parked.lower_bound(from); p != book_->parked.end(); ++p) {
+    for (auto p = book_->parked.lower_bound(from); p != book_->parked.end();) {
+      if (skips_hidden && p->second.is_hidden) {
+        const auto end = book_->hidden.first_outside(p->first);
+        expects(p->first < end, "the hidden ranges cover each hidden message");
+        p = book_->parked.lower_bound(end);
+        continue;
+      }
       if (!offer(p->second.e, p->second.dead ? message_state::dead : message_state::delayed)) break;
+      ++p;
     }
   }
   std::vector<seen_message> out;

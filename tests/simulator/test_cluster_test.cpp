@@ -96,6 +96,35 @@ TEST_CASE("a test cluster goes on without a crashed or paused node", "[test_clus
   CHECK(balance_of(c, "account/anna") == 6);
 }
 
+TEST_CASE("a sender's messages stay behind its failing one when the leader changes",
+          "[test_cluster][order]") {
+  bool is_broken = true;
+  test_cluster c;
+  // The balance gets one digit for each deposit.
+  c.add(accounts(), posthorn::durable<bank::Account>("digits").on<bank::Deposit>(
+                        [&is_broken](posthorn::turn<bank::Account>& turn, bank::Deposit::Reader deposit) {
+                          if (deposit.getAmount() == 2 && is_broken) throw std::runtime_error{"away"};
+                          turn.state().setBalance(10 * turn.state().getBalance() + deposit.getAmount());
+                        }));
+  const auto send = [&c](const std::string& from, std::int64_t digit) {
+    REQUIRE(c.wait(c.send<bank::Transfer>(from, transfer("digits/1", digit))).confirmed());
+    c.run();
+  };
+  for (const auto digit : {1, 2, 3}) send("account/anna", digit);
+  for (int node = 1; node <= 3; ++node) {
+    c.crash(node);
+    c.run();
+    c.repair();
+  }
+  send("account/anna", 4);
+  send("account/bert", 9);
+  CHECK(c.run_until([&c] { return balance_of(c, "digits/1") != 1; }));
+  CHECK(balance_of(c, "digits/1") == 19);
+  is_broken = false;
+  (void)c.run_until([&c] { return balance_of(c, "digits/1") > 10'000; }, 15min);
+  CHECK(balance_of(c, "digits/1") == 19'234);
+}
+
 TEST_CASE("only the majority of a partitioned test cluster confirms", "[test_cluster]") {
   test_cluster c;
   c.add(accounts());

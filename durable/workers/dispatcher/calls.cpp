@@ -14,6 +14,7 @@
 #include "durable/state/known_senders.hpp"
 #include "durable/turns/recorded_replies.hpp"
 #include "mailbox/message/calling_user.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/delayed.hpp"
 
@@ -87,10 +88,10 @@ void add_sender_of_call(const fields& call, std::string_view account, field_tabl
 // The sends of one client to one actor keep their order. A client numbers its calls, and repeats them under their numbers.
 sender_stamp stamp_of_send(const fields& call, std::string_view account) {
   const auto session = call.has("sender") ? call.text_or("sender") : short_field(call, "session", 0);
-  if (session.empty() || call.number_or("delay") != 0 ||
-      call.text_or("to").find('/') == std::string_view::npos)
-    return {};
-  return {sender_named(session, account), static_cast<std::uint64_t>(call.number_or("id"))};
+  const auto to = call.text_or("to");
+  if (session.empty() || call.number_or("delay") != 0 || to.find('/') == std::string_view::npos) return {};
+  // A session may span several receivers, and a full one must not hold the sends to the others.
+  return {lasting_hash(to, sender_named(session, account)), static_cast<std::uint64_t>(call.number_or("id"))};
 }
 
 field_table headers_of_call(const fields& call, call_verb verb, std::string_view account) {

@@ -1,6 +1,9 @@
 // The messages of one sender to one actor keep their order, and other senders go on.
 #include "bank.capnp.h"
 #include "broker/broker.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "durable/actor_registry.hpp"
 #include "durable/turns/sender_lines.hpp"
 #include "posthorn/node.hpp"
 #include "posthorn/testing.hpp"
@@ -140,6 +143,64 @@ TEST_CASE("held messages go on in order when the failing one is dead-lettered", 
   for (const auto amount : {-1, 2, -3, 4, 5}) relay(node, 1, amount);
   node.advance(1min);
   CHECK(service.seen == amounts{2, 4, 5});
+}
+
+TEST_CASE("the publishes of a program keep their order", "[order][in-process]") {
+  a_service service;
+  test_node node;
+  node.add(service.kind());
+  node.declare_exchange("news", exchange_type::fanout);
+  node.bind("account/anna", "news");
+  for (const auto amount : {1, -2, 3})
+    node.publish<bank::Deposit>("news", "", [&](auto m) { m.setAmount(amount); });
+  node.advance(1s);
+  CHECK(service.seen == amounts{1});
+  service.is_broken = false;
+  node.advance(10s);
+  CHECK(service.seen == amounts{1, -2, 3});
+}
+
+TEST_CASE("held messages fill a mailbox for the turns that send to it", "[order][in-process]") {
+  a_service service;
+  test_node node;
+  node.add(relays());
+  node.add(service.kind().mailbox_max(3));
+  const amounts all{-1, 2, 3, 4, 5, 6};
+  for (const auto amount : all) {
+    relay(node, 1, amount);
+    node.advance(1s);
+  }
+  CHECK(node.broker().context().actors->find("account/anna")->delayed.load() == 3);
+  service.is_broken = false;
+  node.advance(1h);
+  // The test's own sends are independent, so the relay may retry them in any order.
+  std::ranges::sort(service.seen);
+  CHECK(service.seen == all);
+}
+
+TEST_CASE("an actor leaves further messages in its mailbox when it holds too many", "[order][in-process]") {
+  constexpr std::int64_t per_turn = 1000, count = std::int64_t{sender_lines::held_count_max} + 3 * per_turn;
+  bool is_broken = true;
+  std::int64_t in_order = 0;
+  test_node node;
+  node.add(durable<bank::Account>("relay").on<bank::Transfer>(
+      [&](turn<bank::Account>& t, bank::Transfer::Reader m) {
+        for (std::int64_t n = 0; n < per_turn; ++n)
+          t.send<bank::Deposit>("account/anna", [&](auto deposit) { deposit.setAmount(m.getAmount() + n); });
+      }));
+  node.add(
+      durable<bank::Account>("account").on<bank::Deposit>([&](turn<bank::Account>&, bank::Deposit::Reader m) {
+        if (is_broken) throw retryable_failure{"away"}.after(10min);
+        if (m.getAmount() == in_order) ++in_order;
+      }));
+  for (std::int64_t first = 0; first < count; first += per_turn) relay(node, 1, first);
+  node.advance(1s);
+  const auto delayed = node.broker().context().actors->find("account/anna")->delayed.load();
+  CHECK(delayed >= sender_lines::held_count_max);
+  CHECK(delayed < sender_lines::held_count_max + 1000);
+  is_broken = false;
+  node.advance(11min);
+  CHECK(in_order == count);
 }
 
 TEST_CASE("every sender keeps its order through failures, sleep and restarts", "[order]") {

@@ -84,4 +84,29 @@ TEST_CASE("a later message does not take the room before a refused one", "[order
   SECTION("a silent sender is forgotten") { CHECK(to.takes({7, 4}, 3 * refused_sends::silence_max)); }
 }
 
+TEST_CASE("a look passes over hidden messages, and finds all others between them", "[order]") {
+  constexpr consumer_id own{1};
+  mailbox box{false, mailbox_limits{}};
+  effects out;
+  box.add_consumer({.id = own, .prefetch = 8, .credit = 1 << 20});
+  std::vector<arrival> messages;
+  for (std::uint64_t n = 1; n <= 7; ++n) messages.push_back(arrival{stamped({7, 0}), publisher_id{1}, n});
+  box.publish(messages, out);
+  box.dispatch(out);
+  REQUIRE(box.held_count() == 7);
+  using numbers = std::vector<std::uint64_t>;
+  const auto seen = [&box](bool skips_hidden) {
+    const auto page = box.look(sequence{}, 100, nullptr, skips_hidden);
+    numbers found;
+    for (const auto& one : page.messages) found.push_back(one.at.value);
+    return found;
+  };
+  for (const auto at : numbers{1, 2, 4, 6, 7}) box.defer(own, sequence{at}, /*is_hidden=*/true);
+  box.defer(own, sequence{3}, /*is_hidden=*/false);
+  CHECK(seen(true) == numbers{3, 5});
+  box.end_deferral(sequence{6});
+  CHECK(seen(true) == numbers{3, 5, 6});
+  CHECK(seen(false).size() == 7);
+}
+
 }  // namespace refused_sends_test
