@@ -61,6 +61,20 @@ test('each connection has a fresh token, and repeats the open calls in order und
   assert.deepEqual(states, [true, false, true]);
 });
 
+test('a refused send comes again under its id and session, and before later sends after a reconnect', async t => {
+  const server = await scripted(t);
+  const client = await connected(t, { url: server.url, token: 'one' });
+  const sends = [client.send(chat, 'a').say('1'), client.send(chat, 'a').say('2')];
+  const [first, second] = [await server.take(), await server.take()];
+  assert.ok(first.session && first.session === second.session && first.id < second.id);
+  server.reply(first, { error: 'unavailable' });
+  assert.deepEqual(await server.take(), first);
+  server.sockets[0]!.terminate();
+  assert.deepEqual([await server.take(), await server.take()], [first, second]);
+  for (const send of [first, second]) server.reply(send, {});
+  await Promise.all(sends);
+});
+
 test('it tries each URL, and reports a refused or impossible first login', async t => {
   const refusal = { t: 'error', text: 'the login was refused: altered', retry: false };
   const server = await scripted(t, 0, ({ token }) => (token === 'bad' ? refusal : {}));

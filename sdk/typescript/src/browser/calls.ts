@@ -43,6 +43,8 @@ export class BrowserCalls implements Poller {
   readonly #account = new Account();
   /** Has one function for each open call that is not a watch or a read. */
   readonly #onUserChange = new Set<() => void>();
+  /** The sends that name it keep their order to each actor. */
+  readonly #session = randomKey();
   readonly #timeout: number;
   readonly #onConnection: ClientOptions['onConnection'];
   #isConnected = false;
@@ -78,7 +80,8 @@ export class BrowserCalls implements Poller {
   }
 
   send({ to, type, body }: Outgoing, options?: CallOptions): Promise<void> {
-    return this.#make({ t: 'call', do: 'send', to, type, body: 0, b: [body] }, 'change', options);
+    const item = { t: 'call', do: 'send', to, type, session: this.#session, body: 0, b: [body] };
+    return this.#make(item, 'change', options);
   }
 
   control<T>(op: string, args: object, nature: Nature, options?: WaitOptions): Promise<T> {
@@ -118,6 +121,8 @@ export class BrowserCalls implements Poller {
       const text = `no reply from '${item.to ?? item.op}' within ${timeout} ms`;
       stop.abort(new PosthornError('timeout', cause ? `${text}: ${cause}` : text));
     };
+    // The node knows a refused send by its id, and refuses the later ones until it has come again.
+    const id = item.do === 'send' ? ++this.#lastId : undefined;
     let copies = 0;
     const itemOf = () => {
       copies++;
@@ -132,7 +137,7 @@ export class BrowserCalls implements Poller {
     signal?.addEventListener('abort', onAbort);
     try {
       for (;;) {
-        const reply = await this.#open.make(itemOf, { signal: stop.signal });
+        const reply = await this.#open.make(itemOf, { signal: stop.signal }, id);
         const isEarly = reply.error === 'timeout' && nature === 'idempotent';
         // The caller must not take a call for undone if an earlier copy may have been handled.
         const isPassing = reply.error === 'unavailable' || (reply.error === 'overloaded' && copies > 1);

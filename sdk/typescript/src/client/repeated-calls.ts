@@ -18,7 +18,7 @@ interface OpenCall extends Repetition {
 
 /** Sends each call again after a reconnect, until it has a reply. It has no timers, and a browser also uses it. */
 export class RepeatedCalls {
-  readonly #open = new Map<unknown, OpenCall>();
+  readonly #open = new Map<number, OpenCall>();
   #isConnected = false;
   #isDown = false;
   #end: PosthornError | undefined;
@@ -32,12 +32,11 @@ export class RepeatedCalls {
     return this.#open.size;
   }
 
-  /** Resolves with the `reply` item. `itemOf` is called for each copy of the call. */
-  make(itemOf: () => Item, { signal, onOutage }: Repetition): Promise<Item> {
+  /** Resolves with the `reply` item. `itemOf` is called for each copy of the call. An earlier `id` keeps its place. */
+  make(itemOf: () => Item, { signal, onOutage }: Repetition, id = this.nextId()): Promise<Item> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       if (this.#end) throw new PosthornError(this.#end.code, this.#end.message);
-      const id = this.nextId();
       const onAbort = () => {
         if (call.isPolling) this.transport.send({ t: 'cancel', id });
         settle(undefined, signal.reason);
@@ -58,11 +57,11 @@ export class RepeatedCalls {
   onWelcome(): void {
     this.#isConnected = true;
     this.#isDown = false;
-    for (const [id, call] of [...this.#open]) if (this.#open.has(id)) this.#send(id, call);
+    for (const [id, call] of [...this.#open].sort(([a], [b]) => a - b)) if (this.#open.has(id)) this.#send(id, call);
   }
 
   onReply(reply: Item): void {
-    this.#open.get(reply.id)?.settle(reply);
+    this.#open.get(reply.id as number)?.settle(reply);
   }
 
   onLost(error: PosthornError, isFinal: boolean): void {
@@ -77,7 +76,7 @@ export class RepeatedCalls {
   }
 
   /** Without a connection, it only reports the outage. */
-  #send(id: unknown, call: OpenCall): void {
+  #send(id: number, call: OpenCall): void {
     try {
       if (this.#isConnected) {
         const item = call.itemOf();
