@@ -54,7 +54,10 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
               {shortened(actorLabel(message.death.queue), 60)}.
             </p>
           )}
-          {!!handledBy && <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>}
+          {!!handledBy && handledBy !== message.death.queue && (
+            <p>The run {shortened(`${handledBy}`, 60)} has handled this failure.</p>
+          )}
+          {handledBy === message.death.queue && <p>The actor has handled the timeout of its ask instead.</p>}
           <StackTrace text={message.death.text} />
         </div>
       )}

@@ -125,7 +125,7 @@ function Reasons({ queue, filter }: { queue: QueueRow; filter: string }) {
           <em>{count(group.count)}</em>
           <span>
             {neverArrived(group.reason) ? 'meant for' : 'from'} {shortened(group.queue, 40)}
-            {group.handled > 0 && `, ${count(group.handled)} handled by workflows`}
+            {group.handled > 0 && `, ${count(group.handled)} already handled`}
             {!census.complete && `, among the first ${count(census.read)}`}
           </span>
         </button>

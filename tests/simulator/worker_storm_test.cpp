@@ -1,6 +1,7 @@
 // A ledger in workers stays exact while workers and nodes fail: tests/README.md.
 #include "actors/supervisor.hpp"
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/dead_letter.hpp"
 #include "tests/simulator/fake_worker.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -199,14 +200,18 @@ private:
                        [](const account& one) { return one.balance == one.expected && one.asks == 0; });
   }
 
+  // It passes over late replies, because many asks of the storm time out.
   bool take_dead_letter() {
-    auto call = nodes_->at(0).value().calls.take("account.dead");
-    await("the dead letters are readable", [&] { return call.wait_for(0s) == std::future_status::ready; });
-    const auto letter = call.get();
-    if (!letter || !*letter) return false;
-    require(text_property((*letter)->properties(), posthorn::property::type) == "poison",
-            "another message is dead-lettered: " + json::serialize(parsed((*letter)->body())));
-    return true;
+    for (;;) {
+      auto call = nodes_->at(0).value().calls.take("account.dead");
+      await("the dead letters are readable", [&] { return call.wait_for(0s) == std::future_status::ready; });
+      const auto letter = call.get();
+      if (!letter || !*letter) return false;
+      if (posthorn::is_late_reply_to(**letter, posthorn::last_queue_of(**letter).value_or(""))) continue;
+      require(text_property((*letter)->properties(), posthorn::property::type) == "poison",
+              "another message is dead-lettered: " + json::serialize(parsed((*letter)->body())));
+      return true;
+    }
   }
 
   void await(const std::string& what, const std::function<bool()>& is_done) {

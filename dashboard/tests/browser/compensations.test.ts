@@ -44,7 +44,7 @@ describe('failed compensations', () => {
     await page.locator('.title').getByText('terminated').waitFor();
 
     await visit(page, '/queues/%2F/counter.dead');
-    await page.getByText('2 handled by workflows').waitFor();
+    await page.getByText('2 already handled').waitFor();
     assert.equal(await page.getByRole('button', { name: 'Send back…' }).count(), 0);
   });
 });

@@ -1,4 +1,6 @@
 """Sends that repeat an idempotency key: docs/reference/sdk.md."""
+import json
+import re
 from typing import Any
 
 from applications import GUEST, WITHIN, request
@@ -27,6 +29,17 @@ const stock = actor('stock', {
 });
 await serve('shop', [supplier, stock]);
 """
+PAYER = """
+import { actor, serve } from 'posthorn';
+await serve('shop', [actor('stock', {
+  on: {
+    async pay(turn) {
+      console.log('the key is ' + await turn.key());
+      throw new Error('the bank is down');
+    },
+  },
+})]);
+"""
 
 
 def dead_letters(node: Any) -> list[Any]:
@@ -47,6 +60,39 @@ def test_a_send_with_a_used_key_fails_or_becomes_a_dead_letter(t: Any) -> None:
     equal(client.call("send", to="stock/lamp", type="add", body=body({"n": 3}), key="k").get("error"), "conflict")
     client.tell("stock/lamp", "add", {"n": 1}, key="k")
     equal((client.request("stock/lamp", "add"), len(dead_letters(node))), (2, 1))
+
+
+def test_a_used_key_over_http_without_a_wait_fails_or_becomes_a_dead_letter(t: Any) -> None:
+    node = t.node()
+    worker(t, node, SHOP).close()
+
+    def add(number: int) -> int:
+        return int(request(node, "POST", "/actors/stock/lamp/add?wait=0", {"n": number}, GUEST, {"Idempotency-Key": "k"}).status)
+
+    equal([add(1), add(2)], [202, 202], "without a worker, the actor cannot find the conflict")
+    worker(t, node, SHOP).serve(count)
+    letter, = poll("the conflict is a dead letter", lambda: dead_letters(node), WITHIN)
+    equal(json.loads(letter["payload"]), {"n": 2})
+    equal([add(3), add(1)], [409, 202])
+    equal((caller(t, node).request("stock/lamp", "add"), len(dead_letters(node))), (2, 1))
+
+
+def test_a_parked_message_keeps_its_key(t: Any) -> None:
+    node = t.node()
+    served = typescript_worker(t, node, PAYER)
+
+    def keys() -> list[str]:
+        return re.findall(r"the key is (\S+)\n", served.output())
+
+    caller(t, node).tell("stock/lamp", "pay")
+    poll("the turn has failed", keys, WITHIN)
+    require(request(node, "POST", "/api/actors/park", {"names": ["stock/lamp"]}, GUEST).status < 300, "the parking")
+    poll("the message is parked", lambda: request(node, "GET", "/api/queues/%2F/parked", user=GUEST).body.get("messages") == 1, WITHIN)
+    served.terminate()
+    before = keys()
+    served = typescript_worker(t, node, PAYER)
+    equal(request(node, "POST", "/api/queues/%2F/parked/send-back", {}, GUEST).status, 200)
+    equal(set(poll("the turn has run again", keys, WITHIN)), {before[0]})
 
 
 def test_a_repeated_delayed_send_waits_once(t: Any) -> None:

@@ -215,6 +215,20 @@ def test_messages_that_the_broker_passes_on_are_turns(t):
     expect_once(t, s.node, publish_indirectly(s))
 
 
+def test_an_invalid_id_that_the_broker_passes_on_is_kept(t):
+    s = one_node(t)
+    deploy(t, s.node, on("in.{id}"))
+    channel = confirming(s.node)
+    channel.queue("expiring", durable=True, arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": "in.a b"})
+    publish(channel, "in.a b", 1)
+    publish(channel, "expiring", 2, "")
+    publish(channel, "in.a b", 3, headers={"x-scheduled-delay": 1})
+    poll("all three are kept", lambda: s.api("GET", "queues/%2F/amq.kept").get("messages") == 3, TIMEOUT)
+    for _ in range(3):
+        headers = channel.get("amq.kept").properties["headers"]
+        require("cannot be the id of an actor" in headers["x-last-death-text"], headers)
+
+
 def test_a_full_mailbox_rejects_the_publish(t):
     node = one_node(t).node
     worker(t, node, shop(on("in.{id}"), maxLength=2)).close()
