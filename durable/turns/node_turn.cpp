@@ -461,7 +461,7 @@ void node_turn::on_stash() {
   }
   if (p_.when.stashed < p_.kind.stash_max) return;
   const std::string limit = p_.kind.reads_only_json() ? "stashMax" : "stash_max";
-  throw turn_error{"actor '" + p_.name + "' has stashed " + std::to_string(p_.when.stashed) +
+  throw turn_error{"actor '" + p_.name + std::string{full_stash_text} + std::to_string(p_.when.stashed) +
                    " messages, and its kind's " + limit + " is " + std::to_string(p_.kind.stash_max) +
                    (p_.kind.reads_only_json() ? ": unstash them" : ": call turn.unstash_all()") +
                    ", reject messages instead, or raise " + limit};

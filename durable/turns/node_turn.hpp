@@ -14,6 +14,9 @@ namespace posthorn {
 // This header names the actor that has sent a change, or a message without `reply_to` to a run.
 inline constexpr std::string_view sending_actor_header = "x-actor";
 
+// The reason of a turn that has failed on a full stash contains this text.
+inline constexpr std::string_view full_stash_text = "' has stashed ";
+
 // Returns true if the message tells an actor that the time of its `ask` is over.
 [[nodiscard]] bool is_ask_timeout(const envelope& message);
 

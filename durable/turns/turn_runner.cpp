@@ -507,7 +507,12 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   }
   note_death(fx, message.at, answer.why);
   const bool is_dead = !fx.dead_letters.empty() && fx.dead_letters.back().at == message.at;
-  if (!keeps_order && !is_dead) hold_successors_of(message.at, *message.message);
+  // The handler has asked that later messages pass this one, and only one of them can empty the stash.
+  if (stashed_ != 0 && answer.why.find(full_stash_text) != std::string::npos) {
+    release_successors_of(message.at);
+  } else if (!keeps_order && !is_dead) {
+    hold_successors_of(message.at, *message.message);
+  }
   failed_ = std::move(answer.why);
   if (answer.thrown != nullptr) *failed_ += frame_of_handler(*handler_, *message.message, *answer.thrown);
   if (answer.retry_delay != 0 && keeps_order && !handler_->prepares() && !is_dead) {

@@ -166,6 +166,13 @@ TEST_CASE("more than stash_max fails, and says what to do", "[stash]") {
   CHECK(h.took(numbers(1, 5)));
 }
 
+TEST_CASE("a message that finds the stash full does not hold the one that empties it", "[stash][order]") {
+  a_registry h{[](const auto& seen) { return kind(seen).stash_max(5).delivery_limit(1000); }};
+  h.send(1, 6);
+  h.send(open_door);
+  CHECK(h.took(numbers(1, 6)));
+}
+
 TEST_CASE("setting aside and rejecting at once is told to be wrong, in either order", "[stash]") {
   bench b{[&](lab::turn& t, std::int64_t number) {
     b.seen->note_error([&] {
