@@ -429,7 +429,7 @@ void node_turn::send_question(const std::string& id, std::string_view to, const 
                               std::chrono::milliseconds within, const typed_message* late) {
   if (p_.questions + asked().size() >= questions_max) {
     throw turn_error{"actor '" + p_.name + "' waits for " + std::to_string(questions_max) +
-                     " replies: wait until some have arrived"};
+                     std::string{full_asks_text}};
   }
   if (late != nullptr) {
     write_reminder(id, p_.when.now + within.count(), make("", p_.name, *late, {.correlation = id}), {});

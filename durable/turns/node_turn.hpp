@@ -14,8 +14,9 @@ namespace posthorn {
 // This header names the actor that has sent a change, or a message without `reply_to` to a run.
 inline constexpr std::string_view sending_actor_header = "x-actor";
 
-// The reason of a turn that has failed on a full stash contains this text.
+// The reason of a turn that has failed on a full stash, or on the limit of open asks, contains one of these texts.
 inline constexpr std::string_view full_stash_text = "' has stashed ";
+inline constexpr std::string_view full_asks_text = " replies: wait until some have arrived";
 
 // Returns true if the message tells an actor that the time of its `ask` is over.
 [[nodiscard]] bool is_ask_timeout(const envelope& message);

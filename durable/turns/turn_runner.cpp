@@ -507,8 +507,9 @@ turn_runner::turn_end turn_runner::take_message(effects& fx, outgoing& to, turn_
   }
   note_death(fx, message.at, answer.why);
   const bool is_dead = !fx.dead_letters.empty() && fx.dead_letters.back().at == message.at;
-  // The handler has asked that later messages pass this one, and only one of them can empty the stash.
-  if (stashed_ != 0 && answer.why.find(full_stash_text) != std::string::npos) {
+  // Only a later message can empty the stash, or answer an open ask.
+  if ((stashed_ != 0 && answer.why.find(full_stash_text) != std::string::npos) ||
+      answer.why.find(full_asks_text) != std::string::npos) {
     release_successors_of(message.at);
   } else if (!keeps_order && !is_dead) {
     hold_successors_of(message.at, *message.message);

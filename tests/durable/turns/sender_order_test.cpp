@@ -145,6 +145,28 @@ TEST_CASE("held messages go on in order when the failing one is dead-lettered", 
   CHECK(service.seen == amounts{2, 4, 5});
 }
 
+TEST_CASE("a message that finds too many asks open does not hold their replies", "[order]") {
+  constexpr int count = 1010;
+  using account_turn = turn<bank::Account>;
+  test_node node;
+  node.add(durable<bank::Account>("relay")
+               .on<bank::Transfer>([](account_turn& t, bank::Transfer::Reader) {
+                 for (int sent = 0; sent < count; ++sent) t.send<bank::Deposit>("account/anna");
+               })
+               .on<bank::Ask>([](account_turn& t, bank::Ask::Reader) { t.reply<bank::Balance>(); }));
+  node.add(durable<bank::Account>("account")
+               .on<bank::Deposit>([](account_turn& t, bank::Deposit::Reader) {
+                 (void)t.ask<bank::Ask, bank::Line>("relay/1", 24h);
+               })
+               .on<bank::Balance>([](account_turn& t, bank::Balance::Reader) {
+                 t.state().setBalance(t.state().getBalance() + 1);
+               })
+               .on<bank::Line>([](account_turn&, bank::Line::Reader) {}));
+  relay(node, 1, 0);
+  node.advance(10min);
+  CHECK(node.state<bank::Account>("account/anna")->getBalance() == count);
+}
+
 TEST_CASE("the publishes of a program keep their order", "[order][in-process]") {
   a_service service;
   test_node node;
