@@ -108,7 +108,7 @@ std::uint64_t play(std::uint64_t seed, const std::string& defect) {
   };
   for (int hour = 0; hour < 48 && failures_left(); ++hour) node.advance(1h);
   node.advance(1h);
-  const auto state = node.state<bank::Account>("account/anna");
+  auto state = node.state<bank::Account>("account/anna");
   REQUIRE(state->getBalance() == sent);
   return state->getTransfers();
 }
