@@ -11,6 +11,8 @@
 #include "durable/workflows/export_format.hpp"
 #include "mailbox/message/properties.hpp"
 
+#include <algorithm>
+
 namespace posthorn::detail {
 
 namespace {
@@ -101,8 +103,10 @@ std::vector<reset_plan::removed_step> removed_steps_at(const boost::json::value&
 
 reset_plan reset_plan_in(std::string_view json, const std::string& run, std::uint32_t step) {
   const auto plan = parse_json(json).value;
+  // The node moves the cut back if it would separate a step from its undo.
+  const auto first = std::min<std::uint64_t>(step, number_at(plan, "step"));
   return reset_plan{run,
-                    step,
+                    static_cast<std::uint32_t>(first),
                     text_at(plan, "token"),
                     removed_steps_at(plan, "repeated"),
                     number_at(plan, "repeated_count"),
