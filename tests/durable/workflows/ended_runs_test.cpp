@@ -131,7 +131,7 @@ TEST_CASE_METHOD(ended_runs, "a retry does not double the signals that a parent 
   add_child("run", [](workflow& w, Deposit::Reader) -> flow<Balance> {
     w.on_failure<Transfer>("act", job("refund"));
     const auto part = w.child<Deposit, Balance>("part/1");
-    co_await w.sleep(1s);
+    co_await w.race(part, w.sleep(1s));  // This starts the child.
     w.send<Remind>("part/1");
     if (const auto ended = co_await part; !ended) co_return ended;
     co_await w.signal<Remind>();

@@ -32,7 +32,8 @@ TEST_CASE_METHOD(outage, "a retry does not repeat a child that somebody else has
   add(pay_by_child);
   add_child("part", charge_only);
   const bool is_shared = GENERATE(false, true);
-  if (is_shared) start(1, "part/1");
+  // The parent can only join a run that has the input of its child.
+  if (is_shared) start(0, "part/1");
   refuses = {"charge", "ship"};
   start();
   repair_and_retry("part/1");

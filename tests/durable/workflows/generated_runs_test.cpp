@@ -29,6 +29,13 @@ struct program {
     for (auto& one : deadlines) one = 1s * (2 + random.below(20));
     for (auto& one : statements)
       one = {static_cast<op>(random.below(4)), random.below(2), 1 + random.below(9)};
+    // No call follows a race. Its losers take the signals that arrive during a call, which an outage makes longer.
+    for (std::size_t at = 0; at < statements.size(); ++at) {
+      auto& what = statements.at(at).what;
+      const bool is_early = at < statements.size() / 2;
+      if (is_early && what == op::race) what = op::any;
+      if (!is_early && what == op::call) what = op::send;
+    }
   }
 
   std::array<std::chrono::milliseconds, 2> deadlines{};
