@@ -274,10 +274,15 @@ TEST_CASE("a seed repeats a history with workers", "[workers-checks]") {
 }
 
 TEST_CASE("the ledger finds a node that applies the results of ended grants", "[workers-checks]") {
+  // About every third history shows the defect, and any change to the node changes which ones do. The search
+  // ends at the first. The chance that all of these miss it is below 1 in 100,000.
+  constexpr std::uint64_t seed_max = 30;
   tally seen;
   for (const bool is_cluster : {false, true}) {
+    CAPTURE(is_cluster);
     site_settings settings{.defect = "no_grant_check"};
-    while (!failure_of(settings, is_cluster, seen).starts_with("ledger: ")) REQUIRE(++settings.seed <= 5);
+    while (!failure_of(settings, is_cluster, seen).starts_with("ledger: "))
+      REQUIRE(++settings.seed <= seed_max);
     CHECK(failure_of({.seed = settings.seed}, is_cluster, seen) == "");
   }
 }
