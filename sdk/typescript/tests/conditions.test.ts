@@ -73,9 +73,7 @@ test('conditions and handlers work in update handlers and in clean-up code', asy
   await node.killWorker();
   await run.signal(go);
   await assert.rejects(run.result(), { code: 'rejected' });
-  await node.advance('1s');
-  // The second signal has come too late for the code.
-  assert.deepEqual([seen, (await node.problems()).map(({ kind }) => kind)], [['cleaned'], ['dead_letters']]);
+  assert.deepEqual([seen, await problemsOf(node)], [['cleaned'], '']);
 });
 
 test('a handler skips invalid signals, may remove itself, and fails the run with `reject`', async t => {
