@@ -4,6 +4,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/interfaces/requests.hpp"
+#include "broker/node_context.hpp"
 #include "durable/encoding/known_types.hpp"
 #include "durable/kinds/served_kind.hpp"
 #include "durable/turns/joined_reason.hpp"
@@ -14,6 +15,7 @@
 #include "durable/workflows/step_states.hpp"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 
 namespace posthorn::workflows {
@@ -147,6 +149,14 @@ json::array first_steps(const actor_kind& kind, const std::vector<step_state>& s
   return out;
 }
 
+// A query that wakes a stopped run is answered before the turn that stops it again. Its problem has stayed in the list.
+std::string shown_stop_reason(const raw_turn& turn) {
+  if (turn.memory()) return stop_reason(turn);
+  const auto listed =
+      turn.context().node.problems.find(std::array{problem_kind::workflow_stopped}, turn.context().path);
+  return listed ? listed->reason : std::string{};
+}
+
 }  // namespace
 
 std::string text_field(std::span<const std::byte> body, std::string_view name) {
@@ -168,7 +178,7 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   const auto& kind = turn.context().kind;
   const run_history history{turn};
   const auto& run = history.record;
-  const auto problem = stop_reason(turn);
+  const auto problem = shown_stop_reason(turn);
   if (run.state == run_state::none && problem.empty()) {
     turn.mark_not_found();
     throw turn_error{"there is no run " + in_quotes(turn.self())};

@@ -115,6 +115,18 @@ TEST_CASE_METHOD(outage, "code that throws keeps its last outcome and its compen
   CHECK(problems().empty());
 }
 
+TEST_CASE_METHOD(outage, "a stopped run is shown as stopped after it has slept", "[workflow]") {
+  add([](workflow& w, Deposit::Reader) -> flow<Balance> {
+    co_await act(w, "charge");
+    throw std::runtime_error{"a bug"};
+  });
+  start();
+  node.advance(5min);
+  CHECK(field("state") == "stopped");
+  node.advance(5min);
+  CHECK_THAT(field("problem"), ContainsSubstring("a bug"));
+}
+
 TEST_CASE_METHOD(outage, "a parent compensates after its child, and a terminated run does not",
                  "[workflow]") {
   add(pay_by_child);
