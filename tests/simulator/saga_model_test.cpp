@@ -617,25 +617,27 @@ TEST_CASE("generated sagas keep their promises in C++ workers of a cluster", "[s
 }
 
 TEST_CASE("the model of sagas finds planted defects", "[sagas]") {
-  const auto planted = GENERATE(
-      table<std::string, std::string>({{"cancel_forgotten", "an attempt started after its compensation"},
-                                       {"child_not_rerun", "the result of an undone round"},
-                                       {"failed_undo_counts", "neither undone nor named"},
-                                       {"outcome_lost", "neither undone nor named"},
-                                       {"update_unanswered", "an update is never answered"},
-                                       {"cleanup_early", "a step went on during the clean-up"},
-                                       {"reuse_joins", "a start has ignored its policy"},
-                                       {"reset_drops_signals", "a signal is lost"},
-                                       {"retry_overtaken", "a message has overtaken another"},
-                                       {"end_drops_signals", "a signal is lost"},
-                                       {"retry_drops_signals", "a signal is lost"},
-                                       {"failure_not_undone", "a failure before its undo"},
-                                       {"loser_not_undone", "neither kept nor undone"},
-                                       {"name_not_remembered", "a name has started a second run"}}));
+  // Each search begins at a seed that has found the defect, and goes on if the histories have changed since.
+  const auto planted = GENERATE(table<std::string, std::string, unsigned>(
+      {{"cancel_forgotten", "an attempt started after its compensation", 42},
+       {"child_not_rerun", "the result of an undone round", 9},
+       {"failed_undo_counts", "neither undone nor named", 42},
+       {"outcome_lost", "neither undone nor named", 11},
+       {"update_unanswered", "an update is never answered", 2},
+       {"cleanup_early", "a step went on during the clean-up", 243},
+       {"reuse_joins", "a start has ignored its policy", 2},
+       {"reset_drops_signals", "a signal is lost", 19},
+       {"retry_overtaken", "a message has overtaken another", 3},
+       {"end_drops_signals", "a signal is lost", 1},
+       {"retry_drops_signals", "a signal is lost", 169},
+       {"failure_not_undone", "a failure before its undo", 7},
+       {"loser_not_undone", "neither kept nor undone", 3},
+       {"name_not_remembered", "a name has started a second run", 12}}));
   INFO(std::get<0>(planted));
   tally seen;
   bool is_found = false;
-  for (std::uint64_t seed = 1; seed <= 500 && !is_found; ++seed) {
+  const std::uint64_t first = std::get<2>(planted);
+  for (auto seed = first; seed < first + 500 && !is_found; ++seed) {
     const posthorn::test_settings settings{.seed = seed, .defects = {.in_workflows = std::get<0>(planted)}};
     is_found = history<test_node>{settings, seen}.play().find(std::get<1>(planted)) != std::string::npos;
   }
