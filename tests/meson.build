@@ -98,6 +98,13 @@ foreach row : programs
       runs += {'actors-@0@'.format(share + 1): ['--shard-count', '4', '--shard-index', share.to_string()]}
     endforeach
   endif
+  if program == 'simulator'
+    # One process would come close to the time limit on a slow machine.
+    runs = {}
+    foreach share : [0, 1]
+      runs += {'simulator-@0@'.format(share + 1): ['--shard-count', '2', '--shard-index', share.to_string()]}
+    endforeach
+  endif
   # These runs repeat tests with memory for two actors, so that each wake and each eviction races with something.
   if program in ['actors', 'simulator']
     runs += {program + '-two-actors': ['--filenames-as-tags', two_actors_tests[program]]}
