@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+import posthorn
 from sagas.diary import Note, check_diary, check_locks
 from sagas.history import History
 from sagas.ledger import Ledger, Request
@@ -41,11 +42,41 @@ def test_generated_sagas_keep_their_promises_on_a_node():
     play_histories(15, nodes=1)
 
 
-def test_a_step_that_a_reset_repeats_is_undone_although_it_has_not_started_again():
-    assert History(583, 1).play() == []
+@pytest.mark.parametrize("reconciles", [False, True])
+def test_a_step_that_a_reset_repeats_is_undone_although_it_has_not_started_again(posthorn_node, reconciles):
+    charges, refunds = [], []
+
+    def charge():
+        charges.append(posthorn.attempt().key)
+        raise ConnectionError("the reply was lost")
+
+    def refund():
+        refunds.append(posthorn.attempt().step_key)
+
+    @posthorn.workflow("order")
+    async def order(w) -> None:
+        charged = w.with_options(undo=refund, reconciles=reconciles, retry_min=60).step(charge)
+        await w.sleep(1)
+        await w.sleep(1)
+        await charged
+
+    node = posthorn_node([order])
+    run = node.start(order, "1")
+    node.advance(5)
+    node.stop_worker()
+    plan = run.plan_reset(4)
+    assert [(step.number, step.same_key) for step in plan.repeated] == [(1, True)]
+    run.reset(plan)
+    run.cancel()
+    node.start_worker()
+    node.advance(120)
+    assert run.describe().state == "cancelled"
+    assert len(charges) == 1 and refunds == charges
 
 
-@pytest.mark.parametrize("seed", [14, 92, 98], ids=["a cancelled lock", "a raced update", "a busy handler"])
+@pytest.mark.parametrize(
+    "seed", [14, 92, 98, 583], ids=["a cancelled lock", "a raced update", "a busy handler", "a loser that fails"]
+)
 def test_rare_histories_keep_their_promises(seed):
     assert History(seed).play() == []
 

@@ -147,7 +147,15 @@ class Interpreter:
             raise
 
     async def _race(self, statement, parts):
-        tasks = [asyncio.create_task(self.run(part)) for part in parts]
+        async def branch(part):
+            try:
+                await self.run(part)
+            except* (posthorn.StepError, TimeoutError):
+                # No code reads the failure of a loser, and an unread failure stops the run.
+                if not any(task.done() for task in tasks):
+                    raise
+
+        tasks = [asyncio.create_task(branch(part)) for part in parts]
         done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         # The order of these sets must be the same in each replay.
         for loser in losers if statement.cancels_tasks else ():
