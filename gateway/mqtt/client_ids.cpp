@@ -43,8 +43,7 @@ std::uint64_t client_ids::claim(const std::string& key, std::string account, cli
   const bool is_granted = take_over(change, done);
   const auto added = entries_.emplace(key, entry{epoch, &owner, std::move(handle), std::move(account)});
   if (is_granted) {
-    hub_.peers.announce(std::move(change));
-    hub_.peers.await_announced(done);
+    hub_.peers.announce(std::move(change), done);
   } else {
     added->second.reject();
   }
@@ -76,8 +75,7 @@ void client_ids::on_remote_claim(const peer_change& claim, const completion& don
   const std::lock_guard guard{mutex_};
   hub_.observe(claim.number);
   if (take_over(claim, done)) return;
-  hub_.peers.announce({peer_change::verb::reject, {}, claim.text, claim.number});
-  hub_.peers.await_announced(done);
+  hub_.peers.announce({peer_change::verb::reject, {}, claim.text, claim.number}, done);
 }
 
 void client_ids::on_remote_rejection(const peer_change& claim) {

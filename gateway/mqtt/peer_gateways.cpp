@@ -42,6 +42,14 @@ void peer_gateways::announce(peer_change change) {
   changes_.push_back(std::move(change));
 }
 
+void peer_gateways::announce(peer_change change, const completion& done) {
+  if (links_ == nullptr) return;
+  const std::lock_guard guard{mutex_};
+  flush_soon();
+  changes_.push_back(std::move(change));
+  waiting_.push_back(done);
+}
+
 void peer_gateways::await_announced(const completion& done) {
   if (links_ == nullptr) return;
   const std::lock_guard guard{mutex_};

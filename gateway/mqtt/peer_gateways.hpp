@@ -25,6 +25,8 @@ public:
   void stop();
 
   void announce(peer_change change);
+  // Holds `done` until the running nodes have answered the frame of this change. They may answer a later frame earlier.
+  void announce(peer_change change, const completion& done);
   // Holds `done` until the running nodes have applied all that was announced.
   void await_announced(const completion& done);
   void forward(node_number to, const std::string& vhost, std::vector<envelope_ptr> messages,
