@@ -2,6 +2,7 @@
 #include "base/random.hpp"
 #include "broker/broker.hpp"
 #include "durable/turns/turn.hpp"
+#include "durable/workers/protocol/item.hpp"
 #include "tests/durable/workflows/saga.hpp"
 #include "tests/simulated_worker/simulated_worker.hpp"
 
