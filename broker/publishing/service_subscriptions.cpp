@@ -42,7 +42,7 @@ binding_ptr feed_of_subscription(const std::string& kind, const subscription_man
   return feed;
 }
 
-// Stands in for the actor of a message whose key names none, and keeps that message. Its `type` is "KIND/".
+// This receiver keeps a message whose key is no valid actor id. Its `type` is "KIND/".
 struct invalid_id_keeper final : subscribed_actor {
   using subscribed_actor::subscribed_actor;
 

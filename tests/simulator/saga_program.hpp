@@ -153,7 +153,7 @@ inline std::string diary_of(const std::string& body, unsigned round) {
   return "diary/" + body + '-' + std::to_string(round);
 }
 
-// What the flows of one execution share.
+// The flows of one execution share this state.
 struct run_scope {
   unsigned round = 0;
   std::shared_ptr<unsigned> note_count = std::make_shared<unsigned>(0);

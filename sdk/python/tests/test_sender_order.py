@@ -9,7 +9,7 @@ def test_a_failing_send_holds_the_later_sends_of_its_client_but_no_call(posthorn
         states: list[str] = []
 
         def move(self, state: str) -> None:
-            if state == "doing" and "mended" not in self.states:
+            if state == "doing" and "fixed" not in self.states:
                 raise ConnectionError("the board is away")
             self.states.append(state)
 
@@ -17,6 +17,6 @@ def test_a_failing_send_holds_the_later_sends_of_its_client_but_no_call(posthorn
     node.send(Ticket.move, "1", state="doing")
     node.with_options(key="once").send(Ticket.move, "1", state="reviewed")
     node.send(Ticket.move, "1", state="done")
-    node.call(Ticket.move, "1", state="mended")
+    node.call(Ticket.move, "1", state="fixed")
     node.advance(60)
-    assert node.state(Ticket, "1").states == ["mended", "doing", "reviewed", "done"]
+    assert node.state(Ticket, "1").states == ["fixed", "doing", "reviewed", "done"]

@@ -1,4 +1,4 @@
-// What becomes of a signal that no code reads, of the name of an erased run, and of a failure without a listener.
+// These tests cover unread signals, the names of erased runs, and failures without a listener.
 #include "broker/node_context.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "durable/actor_registry.hpp"

@@ -12,11 +12,11 @@ from worker_client import caller, worker
 
 
 class stock:
-    """Serves actors whose state is the list of their numbers. A negative number fails until `mended` is set."""
+    """Serves actors whose state is the list of their numbers. A negative number fails until `fixed` is set."""
 
     def __init__(self, t: Any, node: Any) -> None:
         self.node = node
-        self.mended = threading.Event()
+        self.fixed = threading.Event()
         worker(t, node, shop(on("in.{id}"), RECORDS, retryMax=500)).serve(self.handle)
         self.client = caller(t, node)
 
@@ -24,7 +24,7 @@ class stock:
         if message["type"] == "seen":
             return {"reply": state or []}
         number = json.loads(message["body"])
-        if number < 0 and not self.mended.is_set():
+        if number < 0 and not self.fixed.is_set():
             return {"verdict": "failed", "reason": "the store is away"}
         return {"state": [*(state or []), number]}
 
@@ -50,7 +50,7 @@ def test_a_channel_keeps_its_order_through_a_retry(t: Any) -> None:
     publish(actors.hold(), "stock/a", 5, "", type="add", content_type="application/json", delivery_mode=2)
     actors.client.tell("stock/a", "add", 8)
     actors.expect(1, 9, 8)
-    actors.mended.set()
+    actors.fixed.set()
     actors.expect(1, 9, 8, -2, 3, 4, 5)
 
 
@@ -62,7 +62,7 @@ def test_a_partition_keeps_its_order_through_a_retry(t: Any) -> None:
     actors.expect(1)
     s.produce("records", [record(b"9", b"a")], 1)
     actors.expect(1, 9)
-    actors.mended.set()
+    actors.fixed.set()
     actors.expect(1, 9, -2, 3)
 
 

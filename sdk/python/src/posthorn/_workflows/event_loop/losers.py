@@ -17,7 +17,7 @@ def withdraw_losers(wait: FrameType, waiter: asyncio.Future[Any]) -> None:
     given: list[Any] = [one for one in wait.f_locals["fs"] if isinstance(one, Observed) and not one.done()]
     if not given:
         return
-    # Of two waits for one signal, the older one stays the first to get it.
+    # If two waits are for one signal, the older one still gets it first.
     for one in sorted(given, key=lambda one: hash(_step_of(one))):
         if _step_of(one).is_loser:
             _step_of(one).resume()
